@@ -3,8 +3,8 @@ package e2e_test
 import (
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestAlertThatHasLeftCountsAsSharedAndPeerLearnsOfLaterRules(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"

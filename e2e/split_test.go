@@ -10,9 +10,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) {

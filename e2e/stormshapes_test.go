@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // lowStorms returns the noise of some storms by their name. Each has the host shop, the address 203.0.113.50, or a rule

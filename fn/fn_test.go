@@ -22,8 +22,8 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/auroramesh/auroramesh/fn"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 const subject = "aurora.site.site-a.fn.owner"

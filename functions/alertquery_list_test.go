@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/alertquery"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // JSON needs six bytes for a control character, so 200 of these alerts do not fit into one response.

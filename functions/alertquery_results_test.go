@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/alertquery"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func mustAsk[Req, Res any](t *testing.T, bus *function.Bus, e ask.Endpoint[Req, Res], req Req) Res {

@@ -9,14 +9,14 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/stix"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestOtherProductsGetNothingIfAllowListCannotBeRead(t *testing.T) {

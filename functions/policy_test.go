@@ -13,14 +13,14 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/policy"
 	"github.com/auroramesh/auroramesh/functions/sitelog"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // policyMesh are three sites on one NATS server, with the functions policy and sitelog. Site-a and site-b apply the policies of

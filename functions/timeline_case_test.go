@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/timeline"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // timelineSite is site-a with the function timeline. It knows site-b and site-c.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/alertrelay"
 	"github.com/auroramesh/auroramesh/functions/sharing"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/stream"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // Options describe a mesh.

@@ -14,9 +14,9 @@ import (
 	"github.com/auroramesh/auroramesh/app/serve"
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // Version is the version of a site in the process of a test.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 func TestVersionCheckAcceptsSameVersionsAsNATS(t *testing.T) {

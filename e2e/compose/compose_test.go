@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/authority"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // lifetime is the validity of the certificates that the sites renew. Its last third must suffice for a failover,

@@ -16,9 +16,9 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // podSpec contains the parts of a pod that Docker can apply.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

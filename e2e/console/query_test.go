@@ -4,10 +4,10 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func (s *sites) queryLeadsToChangeOfAllMatches(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/browsertest"
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 func TestSourcesPageShowsSenderAndItsRejectedRecords(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/browsertest"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // A button that appears later moves the others, so that a click can miss them.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // blocks waits until the block list of the site has exactly these domains below bad.example.

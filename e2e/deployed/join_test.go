@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 func TestJoinNamesWhyItRejectsTokenAndChangesNothing(t *testing.T) {

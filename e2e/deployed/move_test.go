@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // The site has no peer that could return a lost alert.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // says runs a command that must succeed, and must print each wanted text as its output or as a warning.

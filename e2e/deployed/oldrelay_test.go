@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 func TestRevokedSiteGetsNothingThroughRelayWithOldList(t *testing.T) {

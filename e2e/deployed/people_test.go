@@ -7,7 +7,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/auroramesh/auroramesh/shared/browsertest"
+	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
 )
 
 // submit fills in the first form with an action, sends it, and waits for a text on the next page.

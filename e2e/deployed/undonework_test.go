@@ -14,9 +14,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // pagingPair is a primary and a secondary with the default intervals. Both send their pages to one receiver.

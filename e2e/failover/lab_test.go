@@ -22,11 +22,11 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/identity"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // routerAddress is the address of PostgreSQL, the load balancer and the target of notifications.

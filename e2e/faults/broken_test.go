@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // breakage is a change of the source code that makes the product lose or duplicate alerts.

@@ -25,10 +25,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

@@ -20,8 +20,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/auroramesh/auroramesh/infra/prometheus"
-	"github.com/auroramesh/auroramesh/shared/promtest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/promtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // speedup is the factor by which the test shortens the durations in the alert rules.

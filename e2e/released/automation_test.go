@@ -10,10 +10,10 @@ import (
 
 	natsgo "github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // fillAutomation stores what version 0.3.0 has added at both sites: results and waiting events of an own function,

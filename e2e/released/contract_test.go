@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 var writeContract = flag.Bool("write-contract", false,

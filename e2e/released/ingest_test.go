@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 func TestUpgradeIsUndoneWithMuteRuleOfPeer(t *testing.T) {

@@ -24,8 +24,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // settleTime is the time limit for a part of the contract to become complete. After a part has exceeded it, the

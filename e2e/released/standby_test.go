@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // TestUpgradedHubsServeReleasedSite runs a released site at the primary, and a current one behind the standby.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 )
 
 // policyText is a policy with a rule of each kind that has no date. It needs the file local.rules.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // guarded is a site that requires authentication. Its fake access function knows the keys that the test creates.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 type health struct {

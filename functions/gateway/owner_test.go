@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestLostRoleFreesWorkAndViewerIsNoOwner(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // wantMetrics waits until the metrics have all the lines, because a request is counted after its response.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestLongGapBetweenHeartbeatsIsDowntime(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestBufferStoresEveryEchoButWritesOnlyNews(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

@@ -8,17 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sensor"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 var firewalls = []string{"fortigate", "panos", "ciscoasa", "ciscoftd", "sophos", "filterlog"}

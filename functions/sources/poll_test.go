@@ -19,10 +19,10 @@ import (
 	app "github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/internal/source/poll/polltest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // put adds the records from FROM to TO, which the product has created some time ago. Up to eight have the same time.

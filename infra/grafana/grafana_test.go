@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/promtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/promtest"
 )
 
 type dashboard struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	natsconf "github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 // sizes contains the numbers of messages per publication: one that alertrelay publishes individually, the smallest one

@@ -10,7 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/infra/prometheus"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
-	"github.com/auroramesh/auroramesh/shared/promtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/promtest"
 )
 
 const root = "../.."

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestCatchPanicReturnsAPanicAsAnError(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/recall"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestRecallsOnEveryDatabase(t *testing.T) {

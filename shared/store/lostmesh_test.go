@@ -10,11 +10,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // The sites of a lostMesh. The first one is the origin of all alerts, and the next two are hubs.

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestNewServerIsUsedOnlyAfterItsCheck(t *testing.T) {

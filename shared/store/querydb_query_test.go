@@ -9,10 +9,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestQueriesOnEveryDatabase(t *testing.T) {

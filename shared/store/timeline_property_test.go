@@ -14,11 +14,11 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logsync"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 const week = 7 * 24 * time.Hour

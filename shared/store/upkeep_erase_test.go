@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestErasureOnEveryDatabase(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // skipWithoutPostgres skips the test if err says that PostgreSQL is not installed, unless the environment requires it.

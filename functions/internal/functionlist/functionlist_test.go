@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestErrorOfCallIsListedOnlyForReadersOfAlerts(t *testing.T) {

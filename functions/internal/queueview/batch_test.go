@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestBatchIsReadFromOlderAlertquery(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/natslog"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 func TestPauseGrowsOnlyWithConnectionsThatHubHasAnswered(t *testing.T) {

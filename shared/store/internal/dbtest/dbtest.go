@@ -11,9 +11,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // Run runs each test with a new, migrated database of each kind. The subtests have the names of the functions. Those on

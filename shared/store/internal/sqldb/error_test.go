@@ -9,11 +9,11 @@ import (
 
 	sqlitelib "modernc.org/sqlite/lib"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // Errors that disappear by themselves or after a repair are Unavailable, so that the message is retried. Errors that

@@ -9,11 +9,11 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestPostgresConnectionsUseConfiguredLimits(t *testing.T) {

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestStoreWorksThroughPgBouncer(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestReplicaIsReadOnlyAndNotChosenAmongSeveralServers(t *testing.T) {
