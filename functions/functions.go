@@ -5,12 +5,12 @@
 //
 //  1. gateway/alerts.go checks the request (federation.NewAlert). gateway/batcher.go combines concurrent requests.
 //  2. alertintake/alertintake.go gets these requests (ask.RaiseRequest), and stores them in one transaction.
-//  3. shared/store/internal/intake/raise.go stores the alert (store.NewRecord), and adds to the outbox an event and the
+//  3. internal/store/intake/raise.go stores the alert (store.NewRecord), and adds to the outbox an event and the
 //     messages that the gates admit. Then the client gets its response.
 //  4. alertrelay/alertrelay.go publishes the messages (store.Outgoing), and deletes the confirmed ones.
 //  5. At the peer, alertsink/receive.go gets the alert (federation.SharedAlert) after its signature is verified.
 //     alertsink/store.go applies the inbound gate.
-//  6. shared/store/internal/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
+//  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
 //     A unique index prevents a second copy.
 //
 // Each change at the origin sends the whole alert as a new version. Versions can arrive in any order, and a peer keeps
@@ -66,6 +66,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/internal/store"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -73,7 +74,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/oidc"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/stream"
 )
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/policy"
 	"github.com/auroramesh/auroramesh/functions/sitelog"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -20,7 +21,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // policyMesh are three sites on one NATS server, with the functions policy and sitelog. Site-a and site-b apply the policies of

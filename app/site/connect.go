@@ -3,18 +3,17 @@ package site
 import (
 	"context"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
-	"slices"
-
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

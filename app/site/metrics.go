@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/metric"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // poolMetrics returns the metrics of the connections to the database.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // OwnerLink returns the path of a link that signs in once, as an administrator with the given name.

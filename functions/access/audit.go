@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // verifyTimeout limits the verification of the whole audit log.

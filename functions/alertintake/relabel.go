@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // relabel handles the requests that repeat an event with a label that forbids sharing. The stored alert of the event

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/outbox"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // applyResult stores a result of an own function that changes or raises alerts.

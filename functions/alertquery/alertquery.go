@@ -9,10 +9,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // maxResponse is the maximum total size of the alerts in one response, in bytes. It leaves room for the other fields,

@@ -9,10 +9,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // queryTime is the time after which a query that no index answers begins no further part of the queue.

@@ -1,8 +1,8 @@
 package alertquery
 
 import (
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // tables are the parts of the store that this function uses.

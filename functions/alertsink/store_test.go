@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertid"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // version returns a version of an alert of site-b.

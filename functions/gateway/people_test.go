@@ -17,9 +17,9 @@ import (
 
 	app "github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 const password = "four quiet herons"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // maxAbsent limits the size of the gossip. For further origins, the peers forward more than this site needs.

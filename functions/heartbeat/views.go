@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // viewRepeats is the number of successive heartbeats that contain a changed view of a link. A peer needs to receive

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"uuid"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestOfferAndAssignedTaskNotifyTargetsThatAskForThem(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/outbox"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 const (

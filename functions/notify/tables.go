@@ -2,7 +2,7 @@ package notify
 
 import (
 	"github.com/auroramesh/auroramesh/functions/internal/sighting"
-	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // tables are the parts of the store that this function uses.

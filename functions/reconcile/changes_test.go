@@ -9,13 +9,13 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestPeerGetsOldClosedAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // This file contains both sides of the step for old alerts that are still open. They may not have changed for months,

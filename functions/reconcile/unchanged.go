@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // Most pairs of sites lack no alert. They only compare their digests, which is called a check. Without new alerts, they

@@ -1,6 +1,6 @@
 package retention
 
-import "github.com/auroramesh/auroramesh/shared/store"
+import "github.com/auroramesh/auroramesh/internal/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {

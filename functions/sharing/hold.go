@@ -6,10 +6,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // copyInterval is the time between two comparisons of the restrictions with their copy, unless a change wakes the

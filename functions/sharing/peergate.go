@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // peerGates returns the inbound and the outbound gate of every peer that is known or has a gate of its own, ordered by

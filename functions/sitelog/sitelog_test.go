@@ -9,13 +9,13 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/sitelog"
 	"github.com/auroramesh/auroramesh/functions/timeline"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // twoSites are site-a and site-b with the functions timeline and sitelog, on one NATS server. Site-a has raised an alert,

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // interval is the time between two comparisons of the database with the streams.

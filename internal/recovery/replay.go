@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // Event is a [federation.Event] or a [federation.StoredTogether].

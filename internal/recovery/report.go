@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // finish ends the open recovery and reports it, when all peers have returned their alerts or the time for that is over.

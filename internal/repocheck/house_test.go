@@ -150,12 +150,12 @@ func forbidden(f file, inner string) string {
 		return ""
 	case inFolders(f.dir(), "shared", "internal") && f.dir() != "internal/repocheck" && within(inner, "functions"):
 		return "functions are built on shared and internal, not the other way round"
-	case within(f.dir(), "shared/store") && (within(inner, "shared/function") || within(inner, "shared/ask")):
+	case within(f.dir(), "internal/store") && (within(inner, "shared/function") || within(inner, "shared/ask")):
 		return "the database package does not depend on the function runtime; shared types are in shared/federation"
 	case within(f.dir(), "infra") && within(inner, "functions") &&
 		(!f.test || f.dir() != "infra/deploy"): // its test uses the list of functions
 		return "the configuration of the servers does not depend on functions"
-	case within(f.dir(), "functions/gateway") && !f.test && within(inner, "shared/store"):
+	case within(f.dir(), "functions/gateway") && !f.test && within(inner, "internal/store"):
 		return "the gateway has no database connection; it asks the function that has one"
 	case strings.HasPrefix(f.dir(), "functions/") && !f.test &&
 		within(inner, "functions") && !within(inner, function(f.dir())) && !within(inner, "functions/internal"):
@@ -207,21 +207,21 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		file, imports string
 		forbidden     bool
 	}{
-		{"shared/store/a.go", "functions", true},
-		{"shared/store/a_test.go", "functions/gateway", true},
-		{"shared/store/a.go", "app/site", true},
-		{"shared/store/a.go", "shared/federation", false},
-		{"shared/store/a.go", "shared/ask", true},
-		{"shared/store/a_test.go", "shared/function", true},
+		{"internal/store/a.go", "functions", true},
+		{"internal/store/a_test.go", "functions/gateway", true},
+		{"internal/store/a.go", "app/site", true},
+		{"internal/store/a.go", "shared/federation", false},
+		{"internal/store/a.go", "shared/ask", true},
+		{"internal/store/a_test.go", "shared/function", true},
 		{"functions/alertsink/a.go", "functions/alertquery", true},
 		{"functions/alertsink/a.go", "functions", true},
 		{"functions/alertsink/a.go", "functions/alertsink/part", false},
 		{"functions/alertsink/part/a.go", "functions/alertsink", false},
 		{"functions/alertsink/part/a.go", "functions/alertsinker", true},
-		{"functions/alertsink/a.go", "shared/store", false},
+		{"functions/alertsink/a.go", "internal/store", false},
 		{"functions/functions.go", "functions/alertsink", false},
-		{"functions/gateway/a.go", "shared/store", true},
-		{"functions/gateway/a_test.go", "shared/store", false},
+		{"functions/gateway/a.go", "internal/store", true},
+		{"functions/gateway/a_test.go", "internal/store", false},
 		{"functions/gateway/a.go", "app/site", true},
 		{"infra/nats/a.go", "functions", true},
 		{"infra/nats/a_test.go", "functions", true},

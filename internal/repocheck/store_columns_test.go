@@ -14,7 +14,7 @@ var allColumns = regexp.MustCompile(
 // After going back, this version runs on tables with further columns. A row with an unknown column cannot be scanned.
 func TestStoreNamesColumnsThatItReads(t *testing.T) {
 	for _, f := range files(t) {
-		if f.test || !inFolders(f.dir(), "shared/store") {
+		if f.test || !inFolders(f.dir(), "internal/store") {
 			continue
 		}
 		if query := allColumns.FindString(f.text); query != "" {
@@ -26,7 +26,7 @@ func TestStoreNamesColumnsThatItReads(t *testing.T) {
 // The functions of version 0.6.0 run on the migrated database, during an upgrade and after going back.
 func TestMigrationsKeepTablesUsableForVersion060(t *testing.T) {
 	const firstAfter060 = "0077"
-	migrations, err := filepath.Glob("shared/store/internal/sqldb/migrations/*/*.sql")
+	migrations, err := filepath.Glob("internal/store/sqldb/migrations/*/*.sql")
 	if err != nil || len(migrations) == 0 {
 		t.Fatalf("found %d migrations: %v", len(migrations), err)
 	}

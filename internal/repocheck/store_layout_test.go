@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // storeParts is the folder with the packages of the store.
-const storeParts = "shared/store/internal"
+const storeParts = "internal/store"
 
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
@@ -56,7 +56,7 @@ func TestStorePackagesImportOnlyEarlierOnes(t *testing.T) {
 func TestStoreCommentLeadsToEveryMethod(t *testing.T) {
 	var comment string
 	for _, f := range files(t) {
-		if f.dir() == "shared/store" {
+		if f.dir() == "internal/store" {
 			comment += f.syntax.Doc.Text()
 		}
 	}
@@ -70,7 +70,7 @@ func TestStoreCommentLeadsToEveryMethod(t *testing.T) {
 			paragraph = strings.Join(strings.Fields(paragraph), " ")
 			return strings.HasPrefix(paragraph, start) && strings.HasSuffix(paragraph, end)
 		}) {
-			t.Errorf("the package comment in shared/store/store.go needs this paragraph:\n%s, for …%s", start, end)
+			t.Errorf("the package comment in internal/store/store.go needs this paragraph:\n%s, for …%s", start, end)
 		}
 	}
 }

@@ -207,7 +207,7 @@ func TestFunctionsHoldOnlyPartsOfStoreThatTheyUse(t *testing.T) {
 			held := strings.TrimPrefix(types.Unalias(field.Type()).String(), "*")
 			part, isPart := strings.CutSuffix(held, ".Tables")
 			switch at := p.Fset.Position(name.Pos()); {
-			case held == module+"shared/store.Store":
+			case held == module+"internal/store.Store":
 				t.Errorf("%s holds the whole store: hold the parts that the function uses, such as store.MeshTables", at)
 			case isPart && strings.HasPrefix(part, module+storeParts) && !used[part]:
 				t.Errorf("%s holds %s, but the function calls none of its methods", at, field.Type())
@@ -218,7 +218,7 @@ func TestFunctionsHoldOnlyPartsOfStoreThatTheyUse(t *testing.T) {
 
 // TestTypesOfStoreMethodsHaveAliases checks that other programs can name the parameters and results of each method.
 func TestTypesOfStoreMethodsHaveAliases(t *testing.T) {
-	scope := typed(t, "./shared/store")[0].Types.Scope()
+	scope := typed(t, "./internal/store")[0].Types.Scope()
 	hasAlias := map[string]bool{}
 	for _, name := range scope.Names() {
 		if alias, ok := scope.Lookup(name).(*types.TypeName); ok {
@@ -229,7 +229,7 @@ func TestTypesOfStoreMethodsHaveAliases(t *testing.T) {
 	for m := range types.NewMethodSet(types.NewPointer(scope.Lookup("Store").Type())).Methods() {
 		for _, name := range internal.FindAllString(m.Type().String(), -1) {
 			if m.Obj().Exported() && !hasAlias[name] {
-				t.Errorf("the method %s uses %s, which has no alias in shared/store/values.go", m.Obj().Name(), name)
+				t.Errorf("the method %s uses %s, which has no alias in internal/store/values.go", m.Obj().Name(), name)
 			}
 		}
 	}

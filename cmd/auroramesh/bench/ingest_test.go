@@ -5,8 +5,8 @@ import (
 	"time"
 	"uuid"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // BenchmarkRows measures the processor time that [ingest] needs for its rows alone: a thousand alerts per transaction,

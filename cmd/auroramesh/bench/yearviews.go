@@ -14,9 +14,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/history"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 var alertLink = regexp.MustCompile(`href="/alerts/[0-9a-f-]{36}`)

@@ -11,9 +11,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // reportedFor is the time for which the report of a recovery is shown.

@@ -3,8 +3,8 @@
 package owncall
 
 import (
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // ApplyResult stores a result with a note, a triage or alerts. A repeated request changes nothing.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestRoutesAreReusedUntilPeerJoins(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 const (

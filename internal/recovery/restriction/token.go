@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // policyKey is the key of the restriction that names the policy of the site.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // SQLite creates a database file and its directory, and returns the DSN. It does not change an existing file, and

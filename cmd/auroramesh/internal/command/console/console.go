@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // Command contains the flags of "auroramesh console".

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
-	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // storedRoster returns the roster in the database of the site.

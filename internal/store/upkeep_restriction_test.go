@@ -1,0 +1,100 @@
+package store_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// These tests restore a backup that is older than the alert.
+func TestRestrictionOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t,
+		returnedAlertGetsItsLabelAndRetraction,
+		lostErasedAlertDoesNotReturnFromLog,
+		revocationSurvivesRestore,
+	)
+}
+
+// restore returns an empty database that has applied the restrictions of the lost one.
+func restore(t *testing.T, f dbtest.Fixture, lost *store.Store, at time.Time) *store.Store {
+	t.Helper()
+	s := f.Migrated(t)
+	for _, r := range dbtest.Must(lost.Uncopied(t.Context(), 100))(t) {
+		dbtest.Must(s.ImportRestriction(t.Context(), dbtest.Own.ID, r, at))(t)
+	}
+	return s
+}
+
+func revocationSurvivesRestore(t *testing.T, f dbtest.Fixture) {
+	lost := f.Migrated(t)
+	replace := func(old string, r store.Roster) int {
+		if err := lost.ReplaceRoster(t.Context(), old, r, dbtest.T0); err != nil {
+			t.Fatal(err)
+		}
+		return len(dbtest.Must(lost.Uncopied(t.Context(), 100))(t))
+	}
+	dbtest.Equal(t, "restrictions after a new standby", replace("", store.Roster{ID: "1", Standby: "site-c"}), 0)
+	revoking := store.Roster{ID: "2", Number: 2, Standby: "site-c", Revoked: []federation.SiteID{"site-b"}}
+	dbtest.Equal(t, "restrictions after a revocation", replace("1", revoking), 1)
+	dbtest.Equal(t, "restrictions after a late replica", replace("1", store.Roster{ID: "3"}), 1)
+
+	s := restore(t, f, lost, dbtest.After(time.Hour))
+	storetest.AddPeer(t, s, dbtest.Own.ID, "site-b", dbtest.T0)
+	storetest.AddPeer(t, s, dbtest.Own.ID, "site-c", dbtest.T0)
+	routes := dbtest.Must(s.Routes(t.Context(), dbtest.Own))(t)
+	dbtest.Equal(t, "state", dbtest.Must(s.RosterState(t.Context()))(t), federation.RosterState{ID: "2", Number: 2})
+	dbtest.Equal(t, "peers to pull from", routes.PullsFrom(), []federation.SiteID{"site-c"})
+	dbtest.Equal(t, "standby", []bool{routes.Sites[0].Standby, routes.Sites[1].Standby}, []bool{false, true})
+}
+
+// returned returns a version of a local alert as a peer returns it.
+func returned(t *testing.T, a federation.Alert) []federation.Record {
+	t.Helper()
+	atPeer := federation.Share(a, dbtest.Own).Received(dbtest.NewID(t), dbtest.T0)
+	return []federation.Record{dbtest.Must(federation.Returned(atPeer).Recovered("site-b", federation.High))(t)}
+}
+
+func returnedAlertGetsItsLabelAndRetraction(t *testing.T, f dbtest.Fixture) {
+	lost, now := storetest.Open(t), dbtest.After(time.Hour)
+	var versions []federation.Record // of a peer that has missed the changes
+	for title, patch := range map[string]federation.AlertPatch{
+		"red": {TLP: federation.TLPRed}, "retracted": {Retraction: "a mistake"}, "unchanged": {Status: federation.Triaged},
+	} {
+		a := put(t, lost, title, dbtest.T0, federation.New)
+		dbtest.Must(lost.UpdateAlert(t.Context(), dbtest.Own.ID, a.ID, patch, dbtest.After(time.Minute), nil))(t)
+		versions = append(versions, returned(t, a)...)
+	}
+	s := restore(t, f, lost, now)
+	dbtest.Must(s.RecoverAlerts(t.Context(), dbtest.Own.ID, versions, now))(t)
+	for _, r := range versions {
+		a, isRestricted := dbtest.Must(s.Alert(t.Context(), r.Alert.ID))(t), r.Title != "unchanged"
+		dbtest.Equal(t, a.Title+": withheld", a.Withheld(), isRestricted)
+		dbtest.Equal(t, a.Title+": the peers get a new version", a.ShareAt != nil, isRestricted)
+	}
+	due := func(finishedAt time.Time) int {
+		dbtest.Must(0, s.ChangeRecoveryState(t.Context(), func(state *store.RecoveryState) {
+			state.Last = store.Recovery{NoticedAt: now, FinishedAt: finishedAt}
+		}))(t)
+		share := func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil }
+		return dbtest.Must(s.ShareDueAlerts(t.Context(), dbtest.Own.ID, dbtest.EveryGate, now.Add(time.Hour), 10, share))(t)
+	}
+	dbtest.Equal(t, "versions during the recovery", due(time.Time{}), 0)
+	dbtest.Equal(t, "versions after the recovery", due(now), 2)
+}
+
+func lostErasedAlertDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {
+	lost, now := storetest.Open(t), dbtest.After(time.Hour)
+	id := readSecret(t, lost, dbtest.T0).Alert.ID
+	eraseAlert(t, lost, id, dbtest.After(time.Minute))
+	s := restore(t, f, lost, now)
+	dbtest.Equal(t, "before a peer returns the alert", readSecret(t, s, now).Outcome, federation.KnownAgain)
+
+	dbtest.Must(s.RecoverAlerts(t.Context(), dbtest.Own.ID, returned(t, dbtest.Must(lost.Alert(t.Context(), id))(t)), now))(t)
+	applyDue(t, s, now)
+	dbtest.Equal(t, "after a peer has returned it", readSecret(t, s, now).Outcome, federation.KnownAgain)
+	dbtest.Equal(t, "titles", dbtest.Titles(t, s), []string{"Erased alert"})
+}
