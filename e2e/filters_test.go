@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"

@@ -27,7 +27,7 @@ var brokenPromises = []struct {
 		"functions/reconcile/origin.go", "case to.gate.TakesBack(a):", "case false:",
 	}, "raise one alert1 high ids amber; check; gate one pri critical; retract one alert1 reason2; check"},
 	{"origin ignores what cover saw", hidden, breakage{
-		"internal/rules/assignment/closure.go", `seen.Worsening(w.Alert); worse != ""`, `""; worse != ""`,
+		"internal/alert/assignment/closure.go", `seen.Worsening(w.Alert); worse != ""`, `""; worse != ""`,
 	}, "raise one alert1 high ids amber; check; isolate one closed; record one alert1 host2 critical; " +
 		"status sby alert1 resolved reason3; check"},
 	{"list of problems is empty", silent, breakage{

@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
-
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

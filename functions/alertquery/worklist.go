@@ -3,7 +3,7 @@ package alertquery
 import (
 	"context"
 
-	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
+	grammar "github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

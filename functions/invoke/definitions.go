@@ -7,15 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go/micro"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
-
-	"github.com/nats-io/nats.go/micro"
-
 	"github.com/auroramesh/auroramesh/fn"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/rulename"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

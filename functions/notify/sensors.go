@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 )
 
 // unknownSensors returns a warning for each name of a sensor in the file that matches nothing.

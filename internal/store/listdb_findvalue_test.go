@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/auroramesh/auroramesh/internal/rules/match"
-	"github.com/auroramesh/auroramesh/internal/rules/match/matchtest"
+	"github.com/auroramesh/auroramesh/internal/alert/match"
+	"github.com/auroramesh/auroramesh/internal/alert/match/matchtest"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/auroramesh/auroramesh/internal/alert/valuelist"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
-	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
+	"github.com/auroramesh/auroramesh/internal/alert/valuelist"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

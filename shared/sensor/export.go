@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/alert/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/internal/alertexport"
 )
 
 // The names of the mappings that read the exports of a site.

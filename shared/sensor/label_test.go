@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/alertcsv"
+	"github.com/auroramesh/auroramesh/internal/alert/alertcsv"
+	"github.com/auroramesh/auroramesh/internal/alert/siemformat"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
-	"github.com/auroramesh/auroramesh/shared/siemformat"
 )
 
 // lastAlert returns the last record of a text that is an alert.

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/rulename"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/scenario"

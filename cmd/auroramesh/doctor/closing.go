@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 )
 
 // closing notes which peers may close the alerts of this site.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/peermute"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/period"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/assignment"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/alert/assignment"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -8,11 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/rulename"
-
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/rulename"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

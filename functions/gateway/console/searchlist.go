@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
-	"github.com/auroramesh/auroramesh/internal/mesh/listsearch"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
+	"github.com/auroramesh/auroramesh/internal/alert/listsearch"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/valuelist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

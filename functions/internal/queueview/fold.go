@@ -3,9 +3,9 @@ package queueview
 import (
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
-	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/auroramesh/auroramesh/internal/rules/match"
+	"github.com/auroramesh/auroramesh/internal/alert/match"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

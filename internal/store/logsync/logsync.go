@@ -4,7 +4,7 @@
 package logsync
 
 import (
-	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/query"
-	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/alert/rulename"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/internal/store/stormdb"
 	"github.com/auroramesh/auroramesh/internal/store/workdb"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/alert/query"
 )
 
 // filterFlags select the alerts of a list and of an export.

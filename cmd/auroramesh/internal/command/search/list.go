@@ -9,9 +9,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/alert/listsearch"
+	"github.com/auroramesh/auroramesh/internal/alert/valuelist"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/internal/mesh/listsearch"
-	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

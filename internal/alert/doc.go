@@ -1,0 +1,3 @@
+// Package alert groups the rules about alerts that the store, the functions and the commands must apply alike: their
+// IDs, queries, matching values, owners and mute rules. It also has the formats in which alerts are exported.
+package alert
