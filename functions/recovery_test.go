@@ -11,7 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
-	"github.com/auroramesh/auroramesh/internal/rules/recorded"
+	"github.com/auroramesh/auroramesh/internal/sharing/recorded"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"

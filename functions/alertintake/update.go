@@ -5,11 +5,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 // update changes one alert.

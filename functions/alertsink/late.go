@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -8,11 +8,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertid"
 	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 // violationAge is the time for which a violation has an effect. If a site has used the display name of another site

@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 // allowCache holds the allow lists of the policy in force, which this site does not search although they are

@@ -8,7 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

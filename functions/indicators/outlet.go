@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 

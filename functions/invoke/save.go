@@ -8,11 +8,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 const saveTimeout = 15 * time.Second

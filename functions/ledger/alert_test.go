@@ -7,13 +7,13 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

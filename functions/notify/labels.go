@@ -7,7 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/recovery"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

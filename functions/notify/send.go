@@ -8,9 +8,9 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 const (

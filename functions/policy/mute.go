@@ -13,10 +13,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 const (

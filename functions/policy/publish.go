@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -22,7 +23,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

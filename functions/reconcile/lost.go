@@ -12,8 +12,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

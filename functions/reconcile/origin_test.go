@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -18,7 +19,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )

@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
-
 	"sync"
+	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"

@@ -15,13 +15,13 @@ import (
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 // Config contains the settings of the function.

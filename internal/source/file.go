@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
 	"github.com/auroramesh/auroramesh/internal/kit/yamlfields"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/feed"

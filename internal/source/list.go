@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/feed"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/recall"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"

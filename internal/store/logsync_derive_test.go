@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/logrules"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 func TestDeriveAgainOnEveryDatabase(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

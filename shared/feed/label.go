@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 )
 
 // restrict returns found with the labels at any level of a JSON value, except in the fields that skipped names. They

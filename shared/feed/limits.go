@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"io"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

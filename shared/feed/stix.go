@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/timetext"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 

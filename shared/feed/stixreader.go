@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 

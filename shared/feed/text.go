@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/auroramesh/auroramesh/internal/alert/valuelist"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

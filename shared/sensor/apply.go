@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/auroramesh/auroramesh/internal/rules/home"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 )
 
 // lineFields collects the fields of a line as JSON.

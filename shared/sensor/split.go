@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

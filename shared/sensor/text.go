@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 )
 
 // padding contains the characters that are ignored around a record. An interrupted write can leave NUL bytes.

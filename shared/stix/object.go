@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

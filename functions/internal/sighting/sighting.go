@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/match"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/alert/match"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 // Allowed contains the values that no product may block. The zero value contains none.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 func TestRiskyValueIsBlockableOnlyWithItsConfirmation(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/auroramesh/auroramesh/internal/rules/recorded"
+	"github.com/auroramesh/auroramesh/internal/sharing/recorded"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

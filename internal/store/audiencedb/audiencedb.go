@@ -1,5 +1,5 @@
 // Package audiencedb stores what sites need to work without the origin of an alert: the statements about audiences,
-// and the signed messages of alerts. Package internal/rules/audience has the rules.
+// and the signed messages of alerts. Package internal/sharing/audience has the rules.
 package audiencedb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"

@@ -10,7 +10,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertid"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/pgcopy"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"

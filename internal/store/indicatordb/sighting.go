@@ -10,7 +10,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"

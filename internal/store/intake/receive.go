@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/internal/store/mutedb"

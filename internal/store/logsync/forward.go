@@ -8,7 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"

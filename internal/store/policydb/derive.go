@@ -9,11 +9,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/rules/logrules"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/mutedb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 // outdated selects the policy in force if an older version has read its rules.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/recorded"
+	"github.com/auroramesh/auroramesh/internal/sharing/recorded"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/source/headerlines"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
-	"github.com/auroramesh/auroramesh/shared/outbox"
 )
 
 func TestFailedWakeUpIsLoggedAsWarning(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/policyfile"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 )
 
 func TestMuteRuleWithOriginIsRejected(t *testing.T) {

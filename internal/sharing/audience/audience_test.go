@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

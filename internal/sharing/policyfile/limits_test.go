@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 // repeated returns a policy whose list has an item and n-1 aliases of it.

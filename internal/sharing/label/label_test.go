@@ -3,7 +3,7 @@ package label_test
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
