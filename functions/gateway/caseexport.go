@@ -8,10 +8,10 @@ import (
 	"net/http"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/sitelog/casefile"
+	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/casefile"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/filetransfer"
 )
 
 // exportCase sends a case with its files, in the same archive as "auroramesh cases export". If a file is not available,

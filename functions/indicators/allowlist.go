@@ -5,9 +5,9 @@ import (
 	"sync"
 
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
+	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/filetransfer"
 )
 
 // allowCache holds the allow lists of the policy in force, which this site does not search although they are

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"uuid"
 
-	"github.com/auroramesh/auroramesh/internal/rules/logrules"
+	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

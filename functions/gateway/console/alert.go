@@ -12,7 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
-	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
+	"github.com/auroramesh/auroramesh/internal/sitelog/entrytext"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/loggap"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
+	"github.com/auroramesh/auroramesh/internal/sitelog/loggap"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

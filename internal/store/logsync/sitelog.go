@@ -7,8 +7,8 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/loggap"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
+	"github.com/auroramesh/auroramesh/internal/sitelog/loggap"
 	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/indicatordb"

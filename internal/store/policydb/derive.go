@@ -8,8 +8,8 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
-	"github.com/auroramesh/auroramesh/internal/rules/logrules"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
+	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/mutedb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"

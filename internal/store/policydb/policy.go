@@ -10,7 +10,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
-	"github.com/auroramesh/auroramesh/internal/rules/logrules"
+	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/internal/store/listdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
+	"github.com/auroramesh/auroramesh/internal/sitelog/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

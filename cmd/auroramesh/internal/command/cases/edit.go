@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
+	"github.com/auroramesh/auroramesh/internal/sitelog/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -12,7 +12,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/rules/logrules"
+	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
