@@ -16,12 +16,12 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // closingWay is a way to close an alert at its origin, site 0, or at the covering site 1.

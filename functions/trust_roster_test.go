@@ -11,15 +11,15 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
 	"github.com/auroramesh/auroramesh/functions/trust"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/keyring"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/keyring"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )

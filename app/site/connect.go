@@ -8,9 +8,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/settings"

@@ -22,20 +22,20 @@ import (
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
+	"github.com/auroramesh/auroramesh/internal/mesh/keyring"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/internal/mesh/vitals"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
-	"github.com/auroramesh/auroramesh/shared/keyring"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/tracing"
-	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
 // Config describes the process to start.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
-	"github.com/auroramesh/auroramesh/shared/authority"
 )
 
 // lifetime is the validity of the certificates that the sites renew. Its last third must suffice for a failover,

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // addBehind lets a site with the default intervals join this primary, and returns it with its line.

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
@@ -29,7 +30,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // receiver records the requests that it accepts. While it is paused, it answers as a workflow of Teams that is off.

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // addStandby lets a site join the mesh of this primary as the standby, and starts it.

@@ -22,13 +22,13 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 const root = "../.."
@@ -83,7 +83,7 @@ func siteID(i int) string { return fmt.Sprintf("site-%c", 'a'+i) }
 func builtLarge(t *testing.T) string {
 	t.Helper()
 	return sitetest.Shared(t, "auroramesh-large", "./cmd/auroramesh",
-		"-ldflags=-w -X github.com/auroramesh/auroramesh/internal/rules/pace.addedPeers=24")
+		"-ldflags=-w -X github.com/auroramesh/auroramesh/internal/mesh/pace.addedPeers=24")
 }
 
 // up starts a mesh and waits until all links are healthy.

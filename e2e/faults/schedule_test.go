@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 )
 
 // kind describes a fault for a schedule.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	natsconf "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // node is a site with its NATS server, its database and four processes of functions, two of which run alertsink.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

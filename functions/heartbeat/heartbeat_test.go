@@ -16,7 +16,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"

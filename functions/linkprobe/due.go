@@ -8,7 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

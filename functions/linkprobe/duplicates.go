@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )

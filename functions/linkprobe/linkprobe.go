@@ -28,7 +28,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

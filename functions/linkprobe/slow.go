@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )

@@ -7,11 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/vitals"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
 // metrics returns a collector that reads the topology at each scrape.

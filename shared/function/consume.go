@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	sitepace "github.com/auroramesh/auroramesh/internal/rules/pace"
+	sitepace "github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

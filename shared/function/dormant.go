@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	sitepace "github.com/auroramesh/auroramesh/internal/rules/pace"
+	sitepace "github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )

@@ -12,10 +12,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	infra "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // deployment is a group of sites that run like deployed sites. Each site has one process with the NATS server and one

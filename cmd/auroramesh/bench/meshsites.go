@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	infra "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // The sites listen at ports below those that Linux uses for outgoing connections, so that the ports of the primary are

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/certificate"
+	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
 )
 
 // certificates checks the expiry of all certificates in the settings and of the certificate of the NATS server.

@@ -22,11 +22,11 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
+	"github.com/auroramesh/auroramesh/internal/mesh/vitals"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
 const checkServerLog = "Check the log of the NATS server."

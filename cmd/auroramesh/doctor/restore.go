@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // reportedFor is the time for which the report of a recovery is shown.

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 func TestDrillFindsNoLossWhenHubIsKilled(t *testing.T) {

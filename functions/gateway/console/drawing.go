@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/meshtree"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // drawing is the map of the sites. The hubs and the wings are columns of the same height, each with equal rows. So the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // templateFuncs are the functions that templates use to format values. Times are in UTC, because the sites of a mesh

@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // functionsPage lists all functions of this site.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 var tags = regexp.MustCompile(`<[^>]*>`)

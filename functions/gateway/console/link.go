@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 type linkPage struct {

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // mesh is everything that the pages of the mesh show: the links, the deliveries and the open alerts of every site.

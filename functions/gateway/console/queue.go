@@ -12,10 +12,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // pageSize is the number of alerts on one page of the queue.

@@ -12,13 +12,13 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/alert/shiftreport"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // reportTimeout limits the time for which the page waits for the report. It is longer than that of other pages, because

@@ -9,12 +9,12 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 type sitePage struct {

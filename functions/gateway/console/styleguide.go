@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // The style guide shows all components of the console in every state. It uses the templates of the pages and the

@@ -8,10 +8,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // Limits of the wall view, so that it fits on one screen.

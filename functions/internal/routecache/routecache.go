@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

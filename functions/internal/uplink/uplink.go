@@ -2,6 +2,7 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,11 +11,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"cmp"
-
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -1,9 +1,9 @@
 package enrol
 
 import (
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )

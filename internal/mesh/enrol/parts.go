@@ -16,7 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/filelock"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
-	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 )
 
 // Commands change the directory of one machine, and the other machines of the site need some parts of it. A part gets

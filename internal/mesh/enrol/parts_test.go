@@ -11,9 +11,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
-	"github.com/auroramesh/auroramesh/shared/authority"
 )
 
 func mustDo(t *testing.T, err error) {

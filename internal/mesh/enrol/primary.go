@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

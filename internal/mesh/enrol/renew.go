@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 )
 
 // Certificate returns the current certificate of the site.

@@ -14,8 +14,8 @@ import (
 
 	natsgo "github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
-	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

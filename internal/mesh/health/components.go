@@ -10,11 +10,11 @@ import (
 	"sync"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/mesh/vitals"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
 // vital reports a component, which is down unless v is nil. After a timeout, the cause in v would be a guess.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 // Relay is the role of a hub that is no site.

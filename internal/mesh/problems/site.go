@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/certificate"
+	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
 const (

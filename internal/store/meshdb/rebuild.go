@@ -6,7 +6,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/rebuild"
+	"github.com/auroramesh/auroramesh/internal/mesh/rebuild"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

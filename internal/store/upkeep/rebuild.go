@@ -7,7 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/rebuild"
+	"github.com/auroramesh/auroramesh/internal/mesh/rebuild"
 	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"

@@ -3,7 +3,7 @@ package natstest
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 )
 
 // LinkProxy returns a proxy that forwards connections to the address HOST:PORT and can interrupt them. It runs until

@@ -3,8 +3,8 @@ package linecontrol
 
 import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // Flags select the [linkproxy.Control] of the proxies between sites. The commands call each proxied connection a

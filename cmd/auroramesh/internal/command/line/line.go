@@ -9,8 +9,8 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/linecontrol"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // Command contains the subcommands of "auroramesh line".

@@ -9,8 +9,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/linecontrol"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 // startControl serves a control with one line per name, and returns its address.

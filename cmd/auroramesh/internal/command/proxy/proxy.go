@@ -8,7 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 )
 
 // Command contains the flags of "auroramesh proxy".

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
-	"github.com/auroramesh/auroramesh/shared/authority"
 )
 
 // proxies returns the value for [enrol.JoinOptions.Proxies]. HTTPS_PROXY is often set for other programs, so a direct

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 )
 
 func TestOnlyEarlyRoundsWaitAndLongerWithMorePeers(t *testing.T) {

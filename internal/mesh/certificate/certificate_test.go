@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/shared/authority"
-	"github.com/auroramesh/auroramesh/shared/certificate"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
 )
 
 func TestCertificateExpiryIsReportedWithEarlyWarning(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
-	"github.com/auroramesh/auroramesh/shared/linkproxy"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

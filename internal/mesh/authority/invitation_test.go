@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

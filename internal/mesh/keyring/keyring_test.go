@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/keyring"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
-	"github.com/auroramesh/auroramesh/shared/keyring"
 )
 
 func TestKeyringAcceptsOnlyPinnedKeyOfSite(t *testing.T) {
