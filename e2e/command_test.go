@@ -199,7 +199,7 @@ func TestIngestedHighAndCriticalAlertsReachPeer(t *testing.T) {
 	args := []string{"ingest", "--api-base=" + m.Sites[1].API, "--format=auto"}
 	held := 0
 	for _, file := range []string{"first-2015", "honeypot-2018"} {
-		path := "../shared/sensor/testdata/suricata/" + file + ".eve.json"
+		path := "../internal/source/sensor/testdata/suricata/" + file + ".eve.json"
 		data, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

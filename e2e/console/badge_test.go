@@ -47,7 +47,7 @@ const rowFaults = `((selector) => {
 
 func ingestSample(t *testing.T, site, name string) {
 	t.Helper()
-	records, err := os.ReadFile("../../shared/sensor/testdata/suricata/" + name)
+	records, err := os.ReadFile("../../internal/source/sensor/testdata/suricata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

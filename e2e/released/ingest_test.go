@@ -17,7 +17,7 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 			t.Skip("this version does not remember records")
 		}
 		released, current := r.binary(t), currentBinary(t)
-		logs := must(filepath.Abs("../../shared/sensor/testdata/former"))(t)
+		logs := must(filepath.Abs("../../internal/source/sensor/testdata/former"))(t)
 		files := []string{filepath.Join(logs, "records.log"), filepath.Join(logs, "corrected.log")}
 		if r.atLeast("0.4.0") {
 			files = append(files, must(filepath.Abs("testdata/inputs/records/firewalls.log"))(t))

@@ -9,9 +9,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/internal/source/raisebatch"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // followInterval is the time between two checks of a file for new records.

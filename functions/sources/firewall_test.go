@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 var firewalls = []string{"fortigate", "panos", "ciscoasa", "ciscoftd", "sophos", "filterlog"}
@@ -26,7 +26,7 @@ var firewalls = []string{"fortigate", "panos", "ciscoasa", "ciscoftd", "sophos",
 // linesOf returns the sample of a firewall. Its last line is about traffic.
 func linesOf(t testing.TB, format string) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../shared/sensor/testdata/formats/" + format + ".log")
+	text, err := os.ReadFile("../../internal/source/sensor/testdata/formats/" + format + ".log")
 	if err != nil {
 		t.Fatal(err)
 	}

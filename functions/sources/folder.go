@@ -8,7 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/source/logfile"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // followFolder reads the files of a folder whenever they change, until ctx ends. A file that cannot be read does not

@@ -7,7 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // pollRetry is the longest pause after a poll that has failed.

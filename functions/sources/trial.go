@@ -9,9 +9,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/source"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // maxSamples is the number of records or values that a test returns.

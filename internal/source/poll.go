@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/source/poll"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // values returns the value of each parameter of an API.

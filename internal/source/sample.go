@@ -9,8 +9,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // Sample passes the records of a file or a product to add, from the start and without a cursor. It stops at the first

@@ -14,9 +14,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/certfile"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/internal/source/syslog"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // syslogConfig returns the listener of the source, without TLS.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 func TestTwoFindingsStayApartOnEveryDatabase(t *testing.T) {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/kit/redact"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/internal/claimrole"
 	"github.com/auroramesh/auroramesh/shared/oidc"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // check adds an invalid field for each setting with an invalid value. A variable that could not be parsed is already in

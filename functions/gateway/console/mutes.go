@@ -14,10 +14,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/period"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // defaultMuteDays is the number of days for which a mute rule applies unless the person chooses another end.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // Limits of the table of a raw log.

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/internal/alert/siemformat"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 type writeFunc func(io.Writer, federation.Alert, federation.SiteID) error

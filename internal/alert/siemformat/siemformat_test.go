@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/internal/alert/siemformat"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // The formats are read again by the part of the project that reads the records of other products.

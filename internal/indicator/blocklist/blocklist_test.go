@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
-	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
-	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/internal/rules/netsize"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

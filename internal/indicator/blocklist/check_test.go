@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
-	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/publicsuffix"
 
-	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // File reads one file of a log. If a rotation truncates the file, it continues in the copy. One goroutine may read it

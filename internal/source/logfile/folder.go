@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // Folder reads the files that match a pattern, and their rotated files. It recognises a file by its content, so it

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // testLog writes numbered lines to a log, and reads them as a consumer with a saved mark does.

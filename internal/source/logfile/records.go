@@ -6,8 +6,8 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // Records returns the records of the file from its Start on, as [sensor.Read] does. A record that has neither an ID nor

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/auroramesh/auroramesh/internal/kit/reload"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // Dir is a directory with mappings. It is safe for concurrent use.

@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/internal/source/poll/polltest"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // poller polls a stand-in with its own clock. Only the position lasts from one poll to the next, as after a kill.

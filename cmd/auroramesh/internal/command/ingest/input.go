@@ -9,7 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/internal/source/logfile"
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // input is a stream or one file of a log.

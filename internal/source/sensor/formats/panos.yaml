@@ -9,7 +9,7 @@ note: |-
   A URL is an alert if its category is malware, phishing,
   ransomware, command-and-control or compromised-website, or if a category of your own has blocked it. The logs of file
   blocking and data filtering are alerts from the severity medium on. The
-  [mapping](../../shared/sensor/formats/panos.yaml) defines the names in the table for each encoding.
+  [mapping](../../internal/source/sensor/formats/panos.yaml) defines the names in the table for each encoding.
 line:
   # A text that begins with a comma takes long to find among many commas.
   contains: ["THREAT,", "TRAFFIC,", "SYSTEM,", "CONFIG,", "CORRELATION,", "USERID,", "GLOBALPROTECT,", ",HIP", "DECRYPTION,", ",AUTH", "IPTAG,", "GTP,", "SCTP,", "START,", "END,", "AUDIT,"]

@@ -67,7 +67,7 @@ func TestMappingReadsCSVAndJSON(t *testing.T) {
 
 // TestExampleMappingInManualReadsExampleFile runs the example in docs/connect/ingest.md.
 func TestExampleMappingInManualReadsExampleFile(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/connect/ingest.md")
+	manual, err := os.ReadFile("../../../docs/connect/ingest.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,10 +12,10 @@ import (
 
 var update = flag.Bool("update", false, "write docs/reference/formats.md")
 
-const docPath = "../../docs/reference/formats.md"
+const docPath = "../../../docs/reference/formats.md"
 
 // TestDocumentedMappingsMatchCode compares docs/reference/formats.md with the tables of this package.
-// After a change: go test ./shared/sensor -run Documented -update
+// After a change: go test ./internal/source/sensor -run Documented -update
 func TestDocumentedMappingsMatchCode(t *testing.T) {
 	text, err := os.ReadFile("testdata/formats.md.tmpl")
 	if err != nil {

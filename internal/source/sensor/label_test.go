@@ -9,8 +9,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertcsv"
 	"github.com/auroramesh/auroramesh/internal/alert/siemformat"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // lastAlert returns the last record of a text that is an alert.

@@ -10,7 +10,7 @@
 //
 // To add a built-in format, put a mapping in formats and a sample in testdata/formats, and run
 //
-//	go test ./shared/sensor -run Documented -update
+//	go test ./internal/source/sensor -run Documented -update
 //
 // Before you change a released mapping, read former.go.
 package sensor

@@ -125,7 +125,7 @@ func TestCorrectedRecordsKeepFingerprintsOfVersion030(t *testing.T) {
 
 // The code of version 0.4.0 has computed the fingerprints. Records without a time have none.
 func TestCorrectedRecordsKeepFingerprintsOfVersion040(t *testing.T) {
-	log, err := os.ReadFile("../../e2e/released/testdata/inputs/records/firewalls.log")
+	log, err := os.ReadFile("../../../e2e/released/testdata/inputs/records/firewalls.log")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

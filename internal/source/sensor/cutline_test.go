@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/sensor"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
 // waitingReader is the end of a followed log: a read would wait for the next record.

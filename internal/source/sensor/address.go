@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
