@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -16,7 +17,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 func TestOtherProductsGetNothingIfAllowListCannotBeRead(t *testing.T) {

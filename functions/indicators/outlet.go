@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 const (

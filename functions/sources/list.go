@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
@@ -14,7 +15,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
@@ -16,7 +17,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 // File is the content of the file that SOURCES_FILE names.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator/recall"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 func TestForgetOnEveryDatabase(t *testing.T) {

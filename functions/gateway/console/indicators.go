@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 // maxSeenSites is the number of sites that the list names for one indicator.

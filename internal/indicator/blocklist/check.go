@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
-	"github.com/auroramesh/auroramesh/internal/rules/netsize"
 	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/rules/netsize"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

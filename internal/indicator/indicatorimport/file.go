@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/compression"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 // Limits of a file with a list, in bytes after decompression.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 const (

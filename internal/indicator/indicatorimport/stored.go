@@ -5,9 +5,9 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 // Lister returns a page of the indicators of a site.

@@ -4,9 +4,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/misp"
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/internal/misp"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 // mispAttributes adds the IOCs in the attributes of MISP that a rule selects.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator/recall"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"

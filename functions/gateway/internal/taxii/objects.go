@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 // stixTime is the layout of the version of a STIX object.

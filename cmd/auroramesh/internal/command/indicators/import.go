@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
@@ -22,7 +23,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 type importCmd struct {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/stix"
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 )
 
 func TestPatternGivesValuesThatIdentifyItsObject(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/misp"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
-	"github.com/auroramesh/auroramesh/shared/internal/misp"
 )
 
 // mispText is a string, a number or a boolean. The versions of MISP differ in which of them they write.

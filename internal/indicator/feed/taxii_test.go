@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 )
 
 // domainIndicator returns the indicator for NAME.example with further fields.

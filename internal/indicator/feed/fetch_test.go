@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 )
 
 func serve(t *testing.T, handle http.HandlerFunc) string {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 func TestObjectHasThreeDecimalsAndAlwaysEnds(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/kit/timetext"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 // stixID matches the ID of a STIX object in JSON.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 // stixReader converts STIX objects one by one, and does not keep their JSON. The last version of an object counts.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 )
 
 func TestImportNeitherGuessesNorGarbles(t *testing.T) {

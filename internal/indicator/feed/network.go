@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/netsize"
+	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
 )
 
 const addressPattern = `(\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:]*)`

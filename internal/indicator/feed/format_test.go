@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 var (

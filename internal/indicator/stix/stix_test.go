@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/stix"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
 func TestEveryTypeReturnsFromItsPattern(t *testing.T) {

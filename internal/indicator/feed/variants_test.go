@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 )
 
 const cleanBundle = `{"type":"bundle","id":"bundle--1","objects":[

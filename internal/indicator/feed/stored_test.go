@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/feed"
 )
 
 // readWith returns the values of a list, separated by spaces, or else the error. stored are those of its last import.

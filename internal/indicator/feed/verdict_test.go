@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/internal/indicator/feed"
 )
 
 func TestRowThatExcludesItsValueIsSkippedAndNamed(t *testing.T) {
