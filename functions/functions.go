@@ -60,6 +60,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/timeline"
 	"github.com/auroramesh/auroramesh/functions/topologyquery"
 	"github.com/auroramesh/auroramesh/functions/trust"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -72,7 +73,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/oidc"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/stream"
 )

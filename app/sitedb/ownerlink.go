@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 )

@@ -208,8 +208,8 @@ func TestInternalTypesAreComparedOnlyIfExposed(t *testing.T) {
 			func Check() {}`,
 	})
 	current := writeModule(t, map[string]string{
-		"client/client.go": `package client; import "MODULE/internal/rules/people"` + client,
-		"internal/rules/people/people.go": `package people
+		"client/client.go": `package client; import "MODULE/internal/admin/people"` + client,
+		"internal/admin/people/people.go": `package people
 			type Account struct { ID string "json:\"key\""; Role Role; Added bool }
 			type Link struct{ Path int }
 			type Role string`,

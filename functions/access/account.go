@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

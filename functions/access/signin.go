@@ -6,8 +6,8 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/sitelog/casefile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/ask"

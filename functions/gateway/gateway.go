@@ -32,6 +32,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 	"github.com/auroramesh/auroramesh/internal/mesh/certificate"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
@@ -41,7 +42,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/oidc"
 	"github.com/auroramesh/auroramesh/shared/stream"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc/oidctest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/oidc"
-	"github.com/auroramesh/auroramesh/shared/oidc/oidctest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	app "github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"

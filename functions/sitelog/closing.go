@@ -10,9 +10,9 @@ import (
 	"time"
 	"uuid"
 
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"

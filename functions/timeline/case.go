@@ -8,10 +8,10 @@ import (
 	"strings"
 	"uuid"
 
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"

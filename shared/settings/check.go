@@ -11,14 +11,14 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/admin/claimrole"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/internal/claimrole"
-	"github.com/auroramesh/auroramesh/shared/oidc"
 )
 
 // check adds an invalid field for each setting with an invalid value. A variable that could not be parsed is already in

@@ -9,7 +9,7 @@ import (
 	"github.com/boombuler/barcode/qr"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/release"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/access"

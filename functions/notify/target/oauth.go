@@ -10,7 +10,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/auroramesh/auroramesh/shared/oidc"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 )
 
 const exchangeScope = "https://outlook.office365.com/.default"

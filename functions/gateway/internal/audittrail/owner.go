@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
-	"github.com/auroramesh/auroramesh/shared/oidc"
 )
 
 // Gateway gives the handlers access to what the gateway knows about a request.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 

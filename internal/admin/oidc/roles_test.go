@@ -9,9 +9,9 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/auroramesh/auroramesh/internal/admin/oidc/oidctest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/oidc/oidctest"
 )
 
 func TestSignInTakesRoleFromClaimOfEachProvider(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/auroramesh/auroramesh/internal/admin/claimrole"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/internal/claimrole"
 )
 
 // scopesByRole returns the scopes that [Config.Roles] grants to an access token.

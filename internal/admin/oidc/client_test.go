@@ -10,10 +10,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/admin/oidc"
+	"github.com/auroramesh/auroramesh/internal/admin/oidc/oidctest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/oidc"
-	"github.com/auroramesh/auroramesh/shared/oidc/oidctest"
 )
 
 func atNoon() time.Time { return noon }

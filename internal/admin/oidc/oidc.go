@@ -18,9 +18,9 @@ import (
 	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/auroramesh/auroramesh/internal/admin/claimrole"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/internal/claimrole"
 )
 
 // Leeway is the accepted difference between the clocks of the issuer and the site.
