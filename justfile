@@ -111,7 +111,7 @@ fmt:
 
 # Write the generated parts of the documentation.
 generate:
-    go test ./shared/settings -update
+    go test ./internal/settings -update
     go test ./internal/source/sensor -run Documented -update
     go test ./infra/deploy -update
     go test ./app/demo -run Documentation -update

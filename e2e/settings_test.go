@@ -10,8 +10,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestCommandsTellRunningSettingsFromEditedOnes(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/tour"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // connections contains the number of connections to PostgreSQL for the functions that need more or fewer than

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func loadSettings(t *testing.T, environ map[string]string) settings.Settings {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 // maxProfileSeconds limits a profile of the processor time.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 // Configure returns the configuration with the settings in the variables, and with a log that writes to w.

@@ -17,8 +17,8 @@ import (
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // A migration reports its progress first after firstReport, and then every reportInterval.

@@ -10,9 +10,9 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // With opens the database in the settings and calls do with it.

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // assignment matches a line of site.env in the form that shells, systemd and Compose all accept. Its groups are the

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestMigrationThatWaitsReportsItsProgress(t *testing.T) {

@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestPagesShowUnreachableSiteAndOfferTakeover(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"github.com/auroramesh/auroramesh/internal/admin/people"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 const mePath = "/api/v1/access/me"

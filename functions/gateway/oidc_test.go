@@ -10,9 +10,9 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/admin/oidc"
 	"github.com/auroramesh/auroramesh/internal/admin/oidc/oidctest"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 const callback = "http://127.0.0.1:1/sign-in/callback" // nothing listens there; the tests send the request themselves

@@ -17,9 +17,9 @@ import (
 
 	app "github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 const password = "four quiet herons"

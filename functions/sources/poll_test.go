@@ -17,12 +17,12 @@ import (
 	"time"
 
 	app "github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/internal/source/poll/polltest"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/sitetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // put adds the records from FROM to TO, which the product has created some time ago. Up to eight have the same time.

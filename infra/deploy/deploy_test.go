@@ -20,8 +20,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/infra/deploy"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 const root = "../.."

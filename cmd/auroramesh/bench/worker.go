@@ -18,7 +18,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 

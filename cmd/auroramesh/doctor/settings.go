@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 // checkSettings finds misspelt settings, and those that the running site does not use yet.

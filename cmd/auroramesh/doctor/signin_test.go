@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 func TestSingleSignOnWithDefaultScopesIsReported(t *testing.T) {

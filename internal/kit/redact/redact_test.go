@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/redact"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 func TestAllSecretsAreReplaced(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 // A value in site.conf is a string, a list, a block or a word. A list contains strings, comments and other lists.

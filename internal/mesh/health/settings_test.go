@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/internal/settings"
 )
 
 func TestDifferentSettingNamesMachineAndBecomesUrgent(t *testing.T) {

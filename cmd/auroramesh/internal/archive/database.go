@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // The names of the copy of the database in a backup.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // replaceDatabase replaces the database with that of the backup. It returns the path at which it keeps the replaced

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // MissingPolicy returns a warning if a site has no policy publisher although a peer applies a policy, and otherwise "".

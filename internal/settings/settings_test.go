@@ -14,9 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 var update = flag.Bool("update", false, "update the expected errors and the table in docs/reference/configuration.md")
@@ -308,7 +308,7 @@ func TestDocumentationContainsCurrentTableOfSettings(t *testing.T) {
 		}
 	}
 	if diff := cmp.Diff(settings.Markdown(), table); diff != "" {
-		t.Errorf("the table is outdated: run go test ./shared/settings -update\n%s", diff)
+		t.Errorf("the table is outdated: run go test ./internal/settings -update\n%s", diff)
 	}
 }
 
