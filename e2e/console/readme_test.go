@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/demo/tour"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/testkit/browsertest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
-	"github.com/auroramesh/auroramesh/internal/tour"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions/gateway"
-	"github.com/auroramesh/auroramesh/internal/mesh/history"
+	"github.com/auroramesh/auroramesh/internal/demo/history"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/pagecount"

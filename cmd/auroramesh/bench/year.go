@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/mesh/history"
+	"github.com/auroramesh/auroramesh/internal/demo/history"
 )
 
 // Keys of [Sample.More].

@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/mesh/history"
+	"github.com/auroramesh/auroramesh/internal/demo/history"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/internal/demo/scenario"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/scenario"
 )
 
 func hash(n federation.NewAlert) string {

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/demo/scenario"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/scenario"
 )
 
 // signatures has the ID, the category and the text of each signature in internal/source/sensor/testdata/suricata. These samples
