@@ -10,7 +10,7 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/release"
+	"github.com/auroramesh/auroramesh/internal/ownfunction/release"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
