@@ -41,6 +41,10 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) e
 			return err
 		}
 	}
+	if !c.JSON && output.IsRowsOnly(env.Out) {
+		fmt.Fprint(env.Err, whyPartial(federation.QueryTotal{Indexing: page.Indexing}))
+		return nil
+	}
 	if page.Uncounted {
 		if err := addTotal(ctx, client, r, &page); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,5 +38,10 @@ func TestRowsOfQueryArePrintedBeforeTheirTotalIsCounted(t *testing.T) {
 	err := c.runQuery(t.Context(), &program.Env{Out: &out, Err: io.Discard}, "beacon")
 	if want := "1 of 42 matching alerts: use --all\n"; err != nil || !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %q, %v, want the end %q", out.String(), err, want)
+	}
+	out.Reset()
+	err = c.runQuery(t.Context(), &program.Env{Out: output.RowsOnly{Writer: &out}, Err: io.Discard}, "beacon")
+	if err != nil || strings.Count(out.String(), "\n") != 1 {
+		t.Errorf("with --no-headers: got %q, %v, want one row", out.String(), err)
 	}
 }
