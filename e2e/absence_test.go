@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -137,7 +138,7 @@ func TestRestoredOriginGetsOldAlertsBack(t *testing.T) {
 	})
 	succeeds(t)(nil, os.WriteFile(file, backup, 0o600))
 	succeeds(t)(nil, storetest.OpenAt(t, file).ChangeRecoveryState(t.Context(),
-		func(s *store.RecoveryState) { s.IsRestored = true }))
+		func(s *recoverydb.State) { s.IsRestored = true }))
 	onDay(t, sites, 0, 2, func(t *testing.T, m mesh) { m.awaitWork(t, 0, "raised later") })
 }
 

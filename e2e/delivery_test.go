@@ -9,7 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -112,7 +112,7 @@ func (m mesh) spoiled(t *testing.T, i int, title string) federation.Alert {
 		t.Fatal(err)
 	}
 	bad := altered(t, string(payload), `"origin_site":"`+string(site.ID)+`"`, `"origin_site":"site-x"`)
-	out := []store.Outgoing{
+	out := []outboxdb.Outgoing{
 		{Subject: subject.Alert(a.Severity), MsgID: a.ID, Priority: a.Severity.Rank(), AlertID: a.ID, Payload: []byte(bad)},
 	}
 	if _, _, err := st.RaiseAlert(t.Context(), a, out); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/healthsink"
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -230,7 +231,7 @@ func (g *gossiping) rest(t *testing.T, ids ...federation.SiteID) {
 func (g *gossiping) relay(t *testing.T, id, peer federation.SiteID, relayed bool) {
 	t.Helper()
 	change := func() error {
-		return g.sites[id].store.StartRelaying(t.Context(), store.RelayedPeer{Peer: peer, Since: g.clock()})
+		return g.sites[id].store.StartRelaying(t.Context(), meshdb.RelayedPeer{Peer: peer, Since: g.clock()})
 	}
 	if !relayed {
 		change = func() error { return g.sites[id].store.StopRelaying(t.Context(), peer) }

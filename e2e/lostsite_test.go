@@ -12,7 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -62,7 +62,7 @@ func (m mesh) fetchedTitles(t *testing.T, site, hub, origin int) (titles []strin
 	t.Helper()
 	q := lostsite.Query{Origin: meshtest.SiteID(origin)}
 	q.Span = federation.Span{After: federation.Mark{At: time.Now().Add(-time.Hour)}, Until: time.Now()}
-	all := store.SignedQuery{Own: meshtest.SiteID(hub), Peer: meshtest.SiteID(hub), Origin: q.Origin}
+	all := audiencedb.SignedQuery{Own: meshtest.SiteID(hub), Peer: meshtest.SiteID(hub), Origin: q.Origin}
 	if err := m.database(t, hub).EachSigned(t.Context(), all, q.Span, func(h federation.Held) bool {
 		q.Alerts = append(q.Alerts, h)
 		return true

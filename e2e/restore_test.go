@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -249,7 +249,7 @@ func TestRestoreUndoesNoEditAtPeerThatIsAwayForLong(t *testing.T) {
 	ahead.Store(int64(federation.ReturnTime + 4*time.Minute))
 	natstest.Eventually(t, "the recovery has finished", func() bool { return strings.Contains(m.Sites[0].Log(), "recovery finished") })
 	succeeds(t)(m.storeOf(t, 0).ShareDueAlerts(t.Context(), "site-a", federation.Gate{}, m.Sites[0].Now(), 10,
-		func(_ federation.Gates, a federation.Alert) ([]store.Outgoing, error) {
+		func(_ federation.Gates, a federation.Alert) ([]outboxdb.Outgoing, error) {
 			return nil, fmt.Errorf("the alert %q gets a version", a.Title)
 		}))
 	m.Sites[1].Serve()

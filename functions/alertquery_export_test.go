@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/alertquery"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -39,8 +39,8 @@ func TestExportContainsMatchingAlertsWhole(t *testing.T) {
 		}
 	}
 	slices.Reverse(want)
-	owner := func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
+	owner := func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
 	}
 	if _, err := st.AppendEntry(t.Context(), "site-a", "id-007", noon, owner); err != nil {
 		t.Fatal(err)

@@ -5,9 +5,9 @@
 //
 //  1. gateway/alerts.go checks the request (federation.NewAlert). gateway/batcher.go combines concurrent requests.
 //  2. alertintake/alertintake.go gets these requests (ask.RaiseRequest), and stores them in one transaction.
-//  3. internal/store/intake/raise.go stores the alert (store.NewRecord), and adds to the outbox an event and the
+//  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
 //     messages that the gates admit. Then the client gets its response.
-//  4. alertrelay/alertrelay.go publishes the messages (store.Outgoing), and deletes the confirmed ones.
+//  4. alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
 //  5. At the peer, alertsink/receive.go gets the alert (federation.SharedAlert) after its signature is verified.
 //     alertsink/store.go applies the inbound gate.
 //  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.

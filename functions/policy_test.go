@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/sitelog"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -224,7 +225,7 @@ func TestChangedPolicyIsRejectedAndReported(t *testing.T) {
 	e.Body = bytes.Replace(e.Body, []byte(`"number":1`), []byte(`"number":7`), 1)
 	accept := func(federation.Entry, int64) error { return nil }
 	if _, err := m.stores["site-b"].StoreEntries(t.Context(), "site-b", "site-a", 0,
-		store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, time.Now(), accept); err != nil {
+		logsync.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, time.Now(), accept); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.clients["site-b"].Wake(ask.Policy); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/sharing/recorded"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -40,8 +41,8 @@ func TestLostAlertBeginsOneRecoveryThatReplaysLaterEvents(t *testing.T) {
 		_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.AlertStored), data)
 		equal(t, "publishing", err, nil)
 	}
-	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
-		s.Events = store.StreamPosition{Created: events.CachedInfo().Created, Sequence: 1}
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *recoverydb.State) {
+		s.Events = recoverydb.Position{Created: events.CachedInfo().Created, Sequence: 1}
 		s.Handled = map[string]uint64{subject.NotifyConsumer: 1}
 	}), nil)
 	var replayed []string
@@ -67,8 +68,8 @@ func TestReplayStartsAgainIfItsWorkGoesBackWithDatabase(t *testing.T) {
 	}
 	_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.CaseUpdated), []byte(`{"case_id":"c"}`))
 	equal(t, "publishing", err, nil)
-	equal(t, "the replica", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
-		s.Events = store.StreamPosition{Created: events.CachedInfo().Created}
+	equal(t, "the replica", st.ChangeRecoveryState(ctx, func(s *recoverydb.State) {
+		s.Events = recoverydb.Position{Created: events.CachedInfo().Created}
 		s.Handled = map[string]uint64{subject.NotifyConsumer: 0}
 	}), nil)
 	r, replays := recovery.New(st, bus, noLog, time.Now), 0
@@ -88,8 +89,8 @@ func TestStartReplaysAcknowledgedEventsWithoutSignOfLoss(t *testing.T) {
 	t.Parallel()
 	st, bus, events := siteWithEvents(t, 1)
 	ctx := t.Context()
-	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
-		s.Events = store.StreamPosition{Created: events.CachedInfo().Created}
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *recoverydb.State) {
+		s.Events = recoverydb.Position{Created: events.CachedInfo().Created}
 		s.Handled = map[string]uint64{subject.InvokeConsumer: 0, subject.NotifyConsumer: 0}
 	}), nil)
 	acknowledgeOnly(t, events, 1)
@@ -119,8 +120,8 @@ func TestStartReplaysEventsThatWereAcknowledgedOutOfOrder(t *testing.T) {
 	t.Parallel()
 	st, bus, events := siteWithEvents(t, 2)
 	ctx := t.Context()
-	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
-		s.Events = store.StreamPosition{Created: events.CachedInfo().Created, Sequence: 2}
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *recoverydb.State) {
+		s.Events = recoverydb.Position{Created: events.CachedInfo().Created, Sequence: 2}
 		s.Handled = map[string]uint64{subject.InvokeConsumer: 0, subject.NotifyConsumer: 2}
 	}), nil)
 	acknowledgeOnly(t, events, 2) // no position moves, because the first event is still in progress

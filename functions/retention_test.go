@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/reconcile"
 	"github.com/auroramesh/auroramesh/functions/retention"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -94,7 +95,7 @@ func TestReconcileFindsNothingMissingAfterRetention(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = all[store.PeerDirection{Peer: origin, Direction: federation.Inbound}]
+		got = all[deliverydb.PeerDirection{Peer: origin, Direction: federation.Inbound}]
 		return !got.At.IsZero()
 	})
 	if got.Compared != 1 || got.Lost+got.Pending+got.Resent+got.Extra != 0 {
@@ -134,7 +135,7 @@ func TestRowsWithoutRetentionTimeAreKept(t *testing.T) {
 	if _, _, err := st.RaiseAlert(t.Context(), closedAlert("kept", 1000*day), nil); err != nil {
 		t.Fatal(err)
 	}
-	rejected := store.RejectedAlert{OriginSite: peer, OriginID: "x", Version: 1, RaisedAt: time.Unix(1, 0),
+	rejected := deliverydb.RejectedAlert{OriginSite: peer, OriginID: "x", Version: 1, RaisedAt: time.Unix(1, 0),
 		At: time.Unix(1, 0)}
 	if err := st.SaveRejectedAlerts(t.Context(), rejected); err != nil {
 		t.Fatal(err)

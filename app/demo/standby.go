@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/failback"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -43,7 +44,7 @@ func (o Options) resetHubs(ctx context.Context, i int, st *store.Store) error {
 			return err
 		}
 	}
-	var roster store.Roster
+	var roster meshdb.Roster
 	if o.Standby {
 		roster.Standby = o.SiteID(standby)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -71,7 +72,7 @@ func OpenStore(ctx context.Context, s settings.Settings) (*store.Store, error) {
 	return openStore(ctx, s, Limits(s))
 }
 
-func openStore(ctx context.Context, s settings.Settings, limits store.Limits) (*store.Store, error) {
+func openStore(ctx context.Context, s settings.Settings, limits sqldb.Limits) (*store.Store, error) {
 	st, err := store.OpenWithin(ctx, s.DatabaseURL, limits)
 	if err != nil {
 		return nil, err
@@ -81,9 +82,9 @@ func openStore(ctx context.Context, s settings.Settings, limits store.Limits) (*
 }
 
 // Limits returns the limits for the database from the settings.
-func Limits(s settings.Settings) store.Limits {
+func Limits(s settings.Settings) sqldb.Limits {
 	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
-	return store.Limits{
+	return sqldb.Limits{
 		MaxOpen: s.DatabaseMaxOpen, MaxIdle: s.DatabaseMaxIdle,
 		MaxLifetime: seconds(s.DatabaseLifetimeSeconds), MaxIdleTime: seconds(s.DatabaseIdleSeconds),
 		Statement: seconds(s.DatabaseStatementSeconds), Lock: seconds(s.DatabaseLockSeconds),

@@ -6,6 +6,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 
 // connections contains the number of connections to PostgreSQL for the functions that need more or fewer than
@@ -21,7 +22,7 @@ const defaultConnections = 2
 
 // limitsFor returns the limits of the database for a process that runs the chosen functions. Unless the settings name
 // a size, the pool has only as many connections as these functions need.
-func limitsFor(s settings.Settings, chosen []functions.Entry) store.Limits {
+func limitsFor(s settings.Settings, chosen []functions.Entry) sqldb.Limits {
 	limits, needed := Limits(s), 0
 	for _, e := range chosen {
 		if n, ok := connections[e.Name]; ok {

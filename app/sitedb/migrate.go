@@ -18,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/internal/settings"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 
 // A migration reports its progress first after firstReport, and then every reportInterval.
@@ -45,7 +45,7 @@ func Migrate(ctx context.Context, s settings.Settings, progress Progress) (appli
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	all, err := st.Migrations(ctx)
-	missing := slices.DeleteFunc(slices.Clone(all), func(m store.MigrationState) bool { return m.AppliedAt != nil })
+	missing := slices.DeleteFunc(slices.Clone(all), func(m sqldb.MigrationState) bool { return m.AppliedAt != nil })
 	if err != nil || progress == nil || len(missing) == 0 || len(missing) == len(all) { // Migrate reports the error too
 		return st.Migrate(ctx)
 	}

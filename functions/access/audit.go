@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
@@ -23,7 +23,7 @@ func (a access) listAudit(ctx context.Context, f ask.AuditFilter) (ask.AuditPage
 	if err != nil {
 		return ask.AuditPage{}, err
 	}
-	records, next, err := a.store.FindAudit(ctx, store.AuditQuery(f))
+	records, next, err := a.store.FindAudit(ctx, accessdb.AuditQuery(f))
 	return ask.AuditPage{Items: records, Head: head, Next: next}, err
 }
 

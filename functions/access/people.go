@@ -6,7 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
@@ -41,7 +41,7 @@ func (a access) setRole(ctx context.Context, c admin.PersonChange) (sharedaccess
 		return sharedaccess.Account{}, err
 	}
 	sharedaccess.ChangeRecordOf(ctx).AddToTarget(string(c.Role))
-	return a.store.ChangePerson(ctx, a.Site, store.RoleChange{Name: c.Name, To: c.Role, KeepAdmin: true}, a.now())
+	return a.store.ChangePerson(ctx, a.Site, accessdb.RoleChange{Name: c.Name, To: c.Role, KeepAdmin: true}, a.now())
 }
 
 func (a access) resetPerson(ctx context.Context, c admin.PersonChange) (sharedaccess.AccountLink, error) {
@@ -56,5 +56,5 @@ func (a access) resetPerson(ctx context.Context, c admin.PersonChange) (sharedac
 }
 
 func (a access) removePerson(ctx context.Context, c admin.PersonChange) (sharedaccess.Account, error) {
-	return a.store.ChangePerson(ctx, a.Site, store.RoleChange{Name: c.Name, Remove: true, KeepAdmin: true}, a.now())
+	return a.store.ChangePerson(ctx, a.Site, accessdb.RoleChange{Name: c.Name, Remove: true, KeepAdmin: true}, a.now())
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -66,8 +66,8 @@ func (a access) checkAttempt(ctx context.Context,
 	return account, c, people.MatchesPassword(c.PasswordHash, t.Password) && (ok || !account.HasSecondFactor), nil
 }
 
-func (a access) stored(s ask.Session) store.NewSession {
-	return store.NewSession{Hash: sharedaccess.Hash(s.Secret), At: a.now(), Until: s.Until}
+func (a access) stored(s ask.Session) accessdb.NewSession {
+	return accessdb.NewSession{Hash: sharedaccess.Hash(s.Secret), At: a.now(), Until: s.Until}
 }
 
 // signIn does the same work, and returns the same error, whether the name, the password or the code is wrong.

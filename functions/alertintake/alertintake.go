@@ -21,6 +21,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -35,7 +37,7 @@ const maxDue = 200
 // without a gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	i := intake{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now,
+	i := writer{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now,
 		decided: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_sharing_decisions_total",
 			Help: "Decisions of the gates about new and changed alerts: admitted or kept (not shared), by peer and by " +
 				"the rule that decided."},
@@ -63,7 +65,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 	}
 }
 
-type intake struct {
+type writer struct {
 	gate    federation.Gate
 	store   tables
 	bus     *function.Bus
@@ -74,7 +76,7 @@ type intake struct {
 }
 
 // raise stores one alert. It writes no audit record.
-func (i intake) raise(ctx context.Context, alert federation.NewAlert) (ask.SingleRaiseResult, error) {
+func (i writer) raise(ctx context.Context, alert federation.NewAlert) (ask.SingleRaiseResult, error) {
 	r := i.storeValid(ctx, []ask.RaiseRequest{{Alert: alert}})[0]
 	if r.err != nil {
 		return ask.SingleRaiseResult{}, r.err
@@ -86,7 +88,7 @@ func (i intake) raise(ctx context.Context, alert federation.NewAlert) (ask.Singl
 
 // raiseAll stores several alerts in one transaction. An invalid alert does not affect the others; its result contains
 // the error.
-func (i intake) raiseAll(ctx context.Context, batch ask.RaiseBatch) (ask.RaiseBatchResult, error) {
+func (i writer) raiseAll(ctx context.Context, batch ask.RaiseBatch) (ask.RaiseBatchResult, error) {
 	results := make([]ask.RaiseResult, len(batch.Items))
 	for n, r := range i.storeValid(ctx, batch.Items) {
 		if r.err != nil {
@@ -112,14 +114,14 @@ func (i intake) raiseAll(ctx context.Context, batch ask.RaiseBatch) (ask.RaiseBa
 
 // result is the result for one alert: the stored record or, if the alert was not stored, the error.
 type result struct {
-	store.StoredRecord
+	intake.StoredRecord
 	err error
 }
 
 // storeValid validates alerts and stores the valid ones in one transaction. It returns one result per request.
-func (i intake) storeValid(ctx context.Context, requests []ask.RaiseRequest) []result {
+func (i writer) storeValid(ctx context.Context, requests []ask.RaiseRequest) []result {
 	results := make([]result, len(requests))
-	valid := make([]store.NewRecord, 0, len(requests))
+	valid := make([]intake.NewRecord, 0, len(requests))
 	validRequests := make([]ask.RaiseRequest, 0, len(requests))
 	var indexes []int // of the valid requests
 	for n, request := range requests {
@@ -146,31 +148,31 @@ func (i intake) storeValid(ctx context.Context, requests []ask.RaiseRequest) []r
 }
 
 // prepare validates a new alert and returns the record to store.
-func (i intake) prepare(request ask.RaiseRequest) (store.NewRecord, error) {
+func (i writer) prepare(request ask.RaiseRequest) (intake.NewRecord, error) {
 	if err := request.Alert.Validate(); err != nil {
-		return store.NewRecord{}, err
+		return intake.NewRecord{}, err
 	}
 	id := uuid.NewV7()
 	record, err := request.Alert.Record(id.String(), i.now())
 	if err != nil {
-		return store.NewRecord{}, fmt.Errorf("encoding a record: %w", err)
+		return intake.NewRecord{}, fmt.Errorf("encoding a record: %w", err)
 	}
 	record.Tracking.Sender = cmp.Or(request.Sender, federation.TrustedSender)
 	if err := i.checkSize(record.Alert); err != nil {
-		return store.NewRecord{}, err
+		return intake.NewRecord{}, err
 	}
-	return store.NewRecord{Record: record, Audit: request.Audit, Share: i.share(request.Trace)}, nil
+	return intake.NewRecord{Record: record, Audit: request.Audit, Share: i.share(request.Trace)}, nil
 }
 
 // share returns the function that creates the messages for the peers. trace is the trace context of the request.
-func (i intake) share(trace string) store.ShareFunc {
-	return func(gates federation.Gates, alert federation.Alert) ([]store.Outgoing, error) {
+func (i writer) share(trace string) intake.ShareFunc {
+	return func(gates federation.Gates, alert federation.Alert) ([]outboxdb.Outgoing, error) {
 		return i.newOutboxMessages(gates, alert, trace)
 	}
 }
 
 // shareDue shares a new version of each alert that has got new assets or many more records since it was last shared.
-func (i intake) shareDue(ctx context.Context) (isPending bool, err error) {
+func (i writer) shareDue(ctx context.Context) (isPending bool, err error) {
 	if isPending, err = i.store.HasPendingVersions(ctx); err != nil || !isPending {
 		return false, err
 	}
@@ -187,7 +189,7 @@ func (i intake) shareDue(ctx context.Context) (isPending bool, err error) {
 
 // storeTogether stores alerts in one transaction and wakes alertrelay, which publishes their messages. If the
 // transaction fails and one of the alerts may be the cause, it stores each alert in its own transaction.
-func (i intake) storeTogether(ctx context.Context, all []store.NewRecord) []result {
+func (i writer) storeTogether(ctx context.Context, all []intake.NewRecord) []result {
 	results := make([]result, len(all))
 	if len(all) == 0 {
 		return results
@@ -218,7 +220,7 @@ func (i intake) storeTogether(ctx context.Context, all []store.NewRecord) []resu
 
 // problem converts the error for one alert of a batch to the error that the client gets. It logs an internal error,
 // because the client does not get its cause.
-func (i intake) problem(ctx context.Context, err error) *fault.Error {
+func (i writer) problem(ctx context.Context, err error) *fault.Error {
 	function.CountFailure(ctx, err)
 	f := fault.Of(err)
 	if f.Code == fault.Internal {
@@ -230,7 +232,7 @@ func (i intake) problem(ctx context.Context, err error) *fault.Error {
 // limitSize removes alerts from the results until the results fit into one message. The client can read a removed alert
 // by its ID. Only results for duplicates can be too large: they contain the existing alert, which may be larger than
 // the alert in the request.
-func (i intake) limitSize(results []ask.RaiseResult) []ask.RaiseResult {
+func (i writer) limitSize(results []ask.RaiseResult) []ask.RaiseResult {
 	if len(results) == 1 {
 		return results
 	}
@@ -249,10 +251,10 @@ func (i intake) limitSize(results []ask.RaiseResult) []ask.RaiseResult {
 
 // maxAlertBytes returns the maximum size of an alert as JSON. The rest of a NATS message, 64 KiB, is for its headers
 // and for the JSON around the alert.
-func (i intake) maxAlertBytes() int { return int(i.bus.Conn().MaxPayload()) - 64<<10 }
+func (i writer) maxAlertBytes() int { return int(i.bus.Conn().MaxPayload()) - 64<<10 }
 
 // checkSize rejects an alert that does not fit into a message, because no client could read it.
-func (i intake) checkSize(alert federation.Alert) error {
+func (i writer) checkSize(alert federation.Alert) error {
 	limit := i.maxAlertBytes()
 	if alert.Size() <= limit/6 { // JSON needs at most six bytes for one byte of text
 		return nil
@@ -266,8 +268,8 @@ func (i intake) checkSize(alert federation.Alert) error {
 }
 
 // newOutboxMessages returns the message for each route on which an alert leaves this site.
-func (i intake) newOutboxMessages(gates federation.Gates, alert federation.Alert,
-	trace string) (messages []store.Outgoing, err error) {
+func (i writer) newOutboxMessages(gates federation.Gates, alert federation.Alert,
+	trace string) (messages []outboxdb.Outgoing, err error) {
 	for _, route := range gates.Routes(alert) {
 		m, err := newOutboxMessage(i.bus.Site(), gates, route, audience.Of(gates, alert, route.Peer))
 		if err != nil {
@@ -282,7 +284,7 @@ func (i intake) newOutboxMessages(gates federation.Gates, alert federation.Alert
 // newOutboxMessage returns the message for one route. In relay mode, a message for all peers permits the primary to
 // forward the alert.
 func newOutboxMessage(site federation.Identity, gates federation.Gates, route federation.Route,
-	admitted *federation.AlertAudience) (store.Outgoing, error) {
+	admitted *federation.AlertAudience) (outboxdb.Outgoing, error) {
 	alert := route.Alert
 	shared := federation.Share(alert, site)
 	shared.Audience = admitted
@@ -291,9 +293,9 @@ func newOutboxMessage(site federation.Identity, gates federation.Gates, route fe
 	}
 	payload, err := federation.Marshal(shared)
 	if err != nil {
-		return store.Outgoing{}, fmt.Errorf("encoding a shared alert: %w", err)
+		return outboxdb.Outgoing{}, fmt.Errorf("encoding a shared alert: %w", err)
 	}
-	m := store.Outgoing{
+	m := outboxdb.Outgoing{
 		Subject: subject.Alert(alert.SharedSeverity), MsgID: federation.SharedMsgID(site.ID, alert.ID, alert.Version),
 		Priority: alert.SharedSeverity.Rank(), AlertID: alert.ID, Version: alert.Version, Peer: route.Peer,
 		Withdraws: alert.Withheld(), Payload: payload,
@@ -305,7 +307,7 @@ func newOutboxMessage(site federation.Identity, gates federation.Gates, route fe
 }
 
 // countRaised counts a stored record by its outcome.
-func (i intake) countRaised(gates federation.Gates, stored store.StoredRecord) {
+func (i writer) countRaised(gates federation.Gates, stored intake.StoredRecord) {
 	outcome := "duplicate"
 	if stored.Outcome == federation.Created {
 		outcome = "kept"
@@ -320,7 +322,7 @@ func (i intake) countRaised(gates federation.Gates, stored store.StoredRecord) {
 }
 
 // countDecisions counts the decision of each peer's gate on an alert.
-func (i intake) countDecisions(gates federation.Gates, alert federation.Alert) {
+func (i writer) countDecisions(gates federation.Gates, alert federation.Alert) {
 	for peer, gate := range gates.Peers {
 		d, decision := gate.Admits(alert), "kept"
 		if d.Admitted {

@@ -12,7 +12,7 @@ import (
 )
 
 // updateMatching changes the status of the next alerts that match a query, oldest first.
-func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.MatchingUpdated, error) {
+func (i writer) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.MatchingUpdated, error) {
 	result := ask.MatchingUpdated{Failed: []ask.AlertUpdated{}}
 	r := ask.QueryRequest{Query: u.Query, Me: access.PersonOf(ctx).Name}
 	terms, err := query.Parse(r.Query, i.now(), r.Me)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -12,7 +12,7 @@ import (
 // relabel handles the requests that repeat an event with a label that forbids sharing. The stored alert of the event
 // gets this label, so that the peers retract their copies. So does an earlier record of the event in the same batch.
 // The slices records and requests have the same order.
-func (i intake) relabel(ctx context.Context, requests []ask.RaiseRequest, records []store.NewRecord) error {
+func (i writer) relabel(ctx context.Context, requests []ask.RaiseRequest, records []intake.NewRecord) error {
 	restricted := map[string]federation.Record{} // by the IDs that their events have with a label that permits sharing
 	var ids []string
 	for n, r := range records {
@@ -50,7 +50,7 @@ func (i intake) relabel(ctx context.Context, requests []ask.RaiseRequest, record
 		}
 	}
 	for label, alerts := range byLabel {
-		change := store.AlertChanges{IDs: alerts, Patch: federation.AlertPatch{TLP: label}}
+		change := intake.AlertChanges{IDs: alerts, Patch: federation.AlertPatch{TLP: label}}
 		if _, err := i.change(ctx, change, nil); err != nil {
 			return err
 		}

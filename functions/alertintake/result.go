@@ -7,14 +7,15 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // applyResult stores a result of an own function that changes or raises alerts.
-func (i intake) applyResult(ctx context.Context, a store.Attempt) (ask.None, error) {
-	result := store.ChangingResult{Attempt: a, Share: i.share("")}
+func (i writer) applyResult(ctx context.Context, a functiondb.Attempt) (ask.None, error) {
+	result := intake.ChangingResult{Attempt: a, Share: i.share("")}
 	alerts, err := i.withLabelOfCause(ctx, a)
 	if err != nil {
 		return ask.None{}, err
@@ -39,7 +40,7 @@ func (i intake) applyResult(ctx context.Context, a store.Attempt) (ask.None, err
 
 // withLabelOfCause returns the alerts of a result. They stay at the site if the alert that has caused them must stay
 // now, or if a gate that excludes its source would admit them.
-func (i intake) withLabelOfCause(ctx context.Context, a store.Attempt) ([]federation.NewAlert, error) {
+func (i writer) withLabelOfCause(ctx context.Context, a functiondb.Attempt) ([]federation.NewAlert, error) {
 	if a.Call.AlertID == "" || len(a.Result.Alerts) == 0 {
 		return a.Result.Alerts, nil
 	}

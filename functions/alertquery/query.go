@@ -9,7 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/match"
 	grammar "github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -19,8 +19,8 @@ import (
 const queryTime = 1700 * time.Millisecond
 
 // selection reads the text of a query.
-func (q query) selection(ctx context.Context, text, me string) (s store.Selection, err error) {
-	s = store.Selection{Own: q.bus.Site().ID, Time: queryTime}
+func (q query) selection(ctx context.Context, text, me string) (s querydb.Selection, err error) {
+	s = querydb.Selection{Own: q.bus.Site().ID, Time: queryTime}
 	if s.Query, err = grammar.Parse(text, q.now(), me); err != nil || !s.Query.Mentions(grammar.State, grammar.Watched) {
 		return s, err
 	}
@@ -28,7 +28,7 @@ func (q query) selection(ctx context.Context, text, me string) (s store.Selectio
 }
 
 // selectionOf is [query.selection] for the request of a page.
-func (q query) selectionOf(ctx context.Context, r ask.QueryRequest) (store.Selection, error) {
+func (q query) selectionOf(ctx context.Context, r ask.QueryRequest) (querydb.Selection, error) {
 	s, err := q.selection(ctx, r.Query, r.Me)
 	if s.OpenOnlyAtOrigin = r.OpenOnlyAtOrigin; r.Within > 0 {
 		s.Time = min(s.Time, r.Within)
@@ -37,7 +37,7 @@ func (q query) selectionOf(ctx context.Context, r ask.QueryRequest) (store.Selec
 }
 
 // withWatched adds the indicators that match any alert to a selection.
-func (q query) withWatched(ctx context.Context, s store.Selection) (store.Selection, error) {
+func (q query) withWatched(ctx context.Context, s querydb.Selection) (querydb.Selection, error) {
 	matched, err := function.Ask(ctx, q.bus, s.Own, ask.MatchedIndicators, ask.None{})
 	if err != nil {
 		return s, fmt.Errorf("reading the indicators for is:watched: %w", err)
@@ -55,7 +55,7 @@ func (q query) matching(ctx context.Context, r ask.QueryRequest) (federation.Que
 	if err != nil {
 		return federation.QueryPage{}, err
 	}
-	page, err := q.store.QueryAlerts(ctx, s, store.PageRequest{
+	page, err := q.store.QueryAlerts(ctx, s, querydb.PageRequest{
 		Sort: r.Sort, After: r.After, Limit: r.Limit, Uncounted: r.Uncounted, Quick: r.Quick, WithRawLog: !r.Brief,
 	})
 	if err != nil {
@@ -82,7 +82,7 @@ func (q query) nextBatch(ctx context.Context, r ask.QueryRequest) (queueview.Bat
 	if err != nil {
 		return queueview.Batch{}, err
 	}
-	page, err := q.store.QueryAlerts(ctx, s, store.PageRequest{
+	page, err := q.store.QueryAlerts(ctx, s, querydb.PageRequest{
 		Sort: federation.OldestFirst, After: r.After, Limit: queueview.BatchSize, Uncounted: true, OnlyState: true,
 	})
 	if err != nil {

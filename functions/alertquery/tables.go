@@ -2,6 +2,7 @@ package alertquery
 
 import (
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,6 +18,6 @@ type tables struct {
 }
 
 func tablesOf(st *store.Store, own federation.SiteID) tables {
-	lists := st.ListsOf(store.Selection{Own: own, Time: queryTime})
+	lists := st.ListsOf(querydb.Selection{Own: own, Time: queryTime})
 	return tables{st.AlertTables, st.FunctionTables, lists, st.LogTables, st.QueryTables, st.RuleTables, st.UpkeepTables}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -202,7 +203,7 @@ func (r relay) lock(ctx context.Context) (unlock func(), _ error) {
 // publish publishes messages and returns those that can be deleted from the outbox. If older versions of an alert
 // cannot be withdrawn from the stream, all messages of this alert remain in the outbox; the messages of other alerts
 // are published.
-func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store.Confirmed, err error) {
+func (r relay) publish(ctx context.Context, queued []outboxdb.Queued) (done []outboxdb.Confirmed, err error) {
 	blocked := map[string]bool{} // alerts with a failed withdrawal, by ID
 	var failed error
 	for _, q := range queued {
@@ -227,13 +228,13 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 	if err != nil {
 		return nil, err
 	}
-	msgs, sent := make([]function.Message, 0, len(queued)), make([]store.Queued, 0, len(queued))
+	msgs, sent := make([]function.Message, 0, len(queued)), make([]outboxdb.Queued, 0, len(queued))
 	for _, q := range queued {
 		switch {
 		case q.AlertID != "" && blocked[q.AlertID]:
 			continue
 		case q.Subject == "", isRejected(gates, q): // without a subject, it only withdraws older versions
-			done = append(done, store.Confirmed{Queued: q})
+			done = append(done, outboxdb.Confirmed{Queued: q})
 			continue
 		}
 		msgs = append(msgs, function.Message{Subject: q.Subject, ID: q.MsgID, Payload: q.Payload, Trace: q.Trace,
@@ -244,7 +245,7 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 	done = slices.Grow(done, len(sent))
 	for i, q := range sent {
 		if sequences[i] > 0 {
-			done = append(done, store.Confirmed{Queued: q, Sequence: sequences[i]})
+			done = append(done, outboxdb.Confirmed{Queued: q, Sequence: sequences[i]})
 		}
 	}
 	return done, errors.Join(failed, err, r.withdrawOvertaken(ctx, gates, sent, sequences))
@@ -252,9 +253,9 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 
 // withMACs returns a copy of the messages in which each alert of this site has its MAC. It uses all processors, because
 // this is most of the work for a batch.
-func (r relay) withMACs(queued []store.Queued) []store.Queued {
+func (r relay) withMACs(queued []outboxdb.Queued) []outboxdb.Queued {
 	queued = slices.Clone(queued)
-	add := func(part []store.Queued) {
+	add := func(part []outboxdb.Queued) {
 		for i, q := range part {
 			if q.AlertID != "" && q.Proof == nil {
 				part[i].Payload = r.bus.AddMAC(q.Payload)
@@ -277,7 +278,7 @@ func (r relay) withMACs(queued []store.Queued) []store.Queued {
 // While an alert is being published, a change may end its sharing. If the withdrawal for that change runs before the
 // alert reaches the stream, it finds nothing to delete. Therefore deletePublished withdraws such alerts again. For the
 // same reason, it deletes alerts and events whose content was erased in the meantime.
-func (r relay) deletePublished(ctx context.Context, done []store.Confirmed) error {
+func (r relay) deletePublished(ctx context.Context, done []outboxdb.Confirmed) error {
 	gone, err := r.store.Published(ctx, r.now(), done)
 	if err != nil {
 		return err
@@ -304,7 +305,7 @@ func (r relay) deletePublished(ctx context.Context, done []store.Confirmed) erro
 
 // currentAlert returns the current version of the alert that a message shares or forwards, or that an event contains.
 // The error is NotFound for other events.
-func (r relay) currentAlert(ctx context.Context, m store.Confirmed) (federation.Alert, error) {
+func (r relay) currentAlert(ctx context.Context, m outboxdb.Confirmed) (federation.Alert, error) {
 	if m.AlertID == "" {
 		var event federation.Event
 		if json.Unmarshal(m.Payload, &event) != nil || event.Alert == nil {
@@ -355,16 +356,16 @@ func (r relay) withdraw(ctx context.Context, alertID string, version, limit int)
 
 // identify returns the fields with which the outbox names the alert in a stream message. They are empty if the payload
 // is invalid.
-func (r relay) identify(payload []byte) store.Outgoing {
+func (r relay) identify(payload []byte) outboxdb.Outgoing {
 	var alert struct {
 		Site    federation.SiteID `json:"origin_site"`
 		ID      string            `json:"origin_alert_id"`
 		Version int               `json:"alert_version"`
 	}
 	if err := json.Unmarshal(payload, &alert); err != nil {
-		return store.Outgoing{}
+		return outboxdb.Outgoing{}
 	}
-	m := store.Outgoing{AlertID: alert.ID, Version: max(alert.Version, 1)}
+	m := outboxdb.Outgoing{AlertID: alert.ID, Version: max(alert.Version, 1)}
 	if alert.Site != r.bus.Site().ID {
 		m.AlertID = federation.ForwardedAlertID(alert.Site, alert.ID)
 		m.Proof = &federation.Proof{Site: alert.Site}

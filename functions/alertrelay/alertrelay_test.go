@@ -17,6 +17,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/fallback"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -46,14 +49,14 @@ func start(t *testing.T) site {
 }
 
 // newAlert returns an alert, whose ID is its title, and the message that shares it.
-func (s site) newAlert(title string, severity federation.Severity) (federation.Alert, store.Outgoing) {
+func (s site) newAlert(title string, severity federation.Severity) (federation.Alert, outboxdb.Outgoing) {
 	s.Helper()
 	a := federation.NewAlert{Title: title, Severity: severity, Source: "edr"}.Alert(title, time.Now())
 	payload, err := json.Marshal(federation.Share(a, federation.Identity{ID: own}))
 	if err != nil {
 		s.Fatal(err)
 	}
-	return a, store.Outgoing{
+	return a, outboxdb.Outgoing{
 		Subject: subject.Alert(severity), MsgID: federation.SharedMsgID(own, a.ID,
 			1), Priority: severity.Rank(), AlertID: a.ID, Version: 1, Payload: payload,
 	}
@@ -63,7 +66,7 @@ func (s site) newAlert(title string, severity federation.Severity) (federation.A
 func (s site) commit(title string, severity federation.Severity) federation.Alert {
 	s.Helper()
 	a, message := s.newAlert(title, severity)
-	if _, _, err := s.store.RaiseAlert(s.Context(), a, []store.Outgoing{message}); err != nil {
+	if _, _, err := s.store.RaiseAlert(s.Context(), a, []outboxdb.Outgoing{message}); err != nil {
 		s.Fatal(err)
 	}
 	return a
@@ -118,7 +121,7 @@ func TestWakeUpPublishesMostSevereAlertsFirst(t *testing.T) {
 	s := start(t)
 	low, lowMessage := s.newAlert("low", federation.Low)
 	_, criticalMessage := s.newAlert("critical", federation.Critical)
-	if _, _, err := s.store.RaiseAlert(t.Context(), low, []store.Outgoing{lowMessage, criticalMessage}); err != nil {
+	if _, _, err := s.store.RaiseAlert(t.Context(), low, []outboxdb.Outgoing{lowMessage, criticalMessage}); err != nil {
 		t.Fatal(err)
 	}
 	s.wake()
@@ -156,7 +159,7 @@ func TestBatchGrowsOnlyAfterFullBatchOfSmallMessages(t *testing.T) {
 	} {
 		a, message := s.newAlert(fmt.Sprint(i), federation.High)
 		message.Payload = make([]byte, c.bytes)
-		if _, _, err := st.RaiseAlert(t.Context(), a, []store.Outgoing{message}); err != nil {
+		if _, _, err := st.RaiseAlert(t.Context(), a, []outboxdb.Outgoing{message}); err != nil {
 			t.Fatal(err)
 		}
 		if next, err := r.publishNext(t.Context(), c.limit); err != nil || next != c.want {
@@ -171,7 +174,7 @@ func TestEventsArePublishedOnce(t *testing.T) {
 	const events = 50
 	for n := range events {
 		a, _ := s.newAlert(fmt.Sprint(n), federation.Low)
-		if _, err := s.store.RaiseAlerts(t.Context(), own, federation.Gate{}, []store.NewRecord{{Record: federation.Record{Alert: a}}}); err != nil {
+		if _, err := s.store.RaiseAlerts(t.Context(), own, federation.Gate{}, []intake.NewRecord{{Record: federation.Record{Alert: a}}}); err != nil {
 			t.Fatal(err)
 		}
 		s.wake()
@@ -199,7 +202,7 @@ func TestAlertIsWithdrawnIfSharingEndsDuringPublication(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := st.UpdateAlert(t.Context(), "", secret.ID, federation.AlertPatch{TLP: federation.TLPRed}, time.Now(),
-		func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }); err != nil {
+		func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }); err != nil {
 		t.Fatal(err)
 	}
 	done, err := r.publish(t.Context(), queued)
@@ -217,7 +220,7 @@ func TestWithdrawalOfManyVersionsLetsOtherAlertsPass(t *testing.T) {
 	bus, st := start(t).bus, storetest.Open(t) // the running function has another outbox
 	s, r := site{t, st, bus}, newRelay(defaultGate, st, bus, time.Now)
 	a, message := s.newAlert("scan", federation.High)
-	var versions []store.Outgoing
+	var versions []outboxdb.Outgoing
 	for ; message.Version <= maxWithdrawn+1; message.Version++ {
 		message.MsgID = fmt.Sprint(message.Version)
 		versions = append(versions, message)
@@ -228,7 +231,7 @@ func TestWithdrawalOfManyVersionsLetsOtherAlertsPass(t *testing.T) {
 	}
 	other, shared := s.newAlert("other", federation.High)
 	message.MsgID, message.Subject, message.Withdraws = "withdrawal", "", true
-	if _, _, err := st.RaiseAlert(t.Context(), other, []store.Outgoing{message, shared}); err != nil {
+	if _, _, err := st.RaiseAlert(t.Context(), other, []outboxdb.Outgoing{message, shared}); err != nil {
 		t.Fatal(err)
 	}
 	if next, err := r.publishNext(t.Context(), maxBatch); next == 0 || !slices.Equal(s.published(), []string{"scan", "other"}) {
@@ -251,14 +254,14 @@ func TestFailedWithdrawalBlocksOnlyItsAlert(t *testing.T) {
 	if _, err := s.bus.JetStream().UpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
-	retraction := store.Outgoing{
+	retraction := outboxdb.Outgoing{
 		Subject: subject.Alert(federation.Critical), MsgID: federation.SharedMsgID(own, a.ID,
 			2), Priority: federation.Critical.Rank(),
 		AlertID: a.ID, Version: 2, Withdraws: true, Payload: []byte(`{"origin_alert_id":"retracted"}`),
 	}
 	if _, err := s.store.UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Retraction: "a test"}, time.Now(),
-		func(_, _ federation.Alert) ([]store.Outgoing, error) {
-			return []store.Outgoing{retraction}, nil
+		func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) {
+			return []outboxdb.Outgoing{retraction}, nil
 		}); err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +281,7 @@ func TestMessagesInTheStreamAreNotPublishedAgain(t *testing.T) {
 	s := start(t)
 	const n = 120 // enough for an atomic batch
 	want := make([]string, n)
-	var all []store.Outgoing
+	var all []outboxdb.Outgoing
 	var published []function.Message
 	for i := range want {
 		want[i] = fmt.Sprintf("%03d", i)
@@ -442,8 +445,8 @@ func TestMessagesAreDeletedIfContentIsErasedDuringPublication(t *testing.T) {
 				if shared.Payload, err = json.Marshal(federation.Share(a, federation.Identity{ID: own})); err != nil {
 					t.Fatal(err)
 				}
-				event := store.EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: time.Now(), Alert: &a}, id)
-				if _, _, err := st.RaiseAlert(ctx, a, []store.Outgoing{shared, event}); err != nil {
+				event := outboxdb.EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: time.Now(), Alert: &a}, id)
+				if _, _, err := st.RaiseAlert(ctx, a, []outboxdb.Outgoing{shared, event}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -451,7 +454,7 @@ func TestMessagesAreDeletedIfContentIsErasedDuringPublication(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := st.Erase(ctx, own, store.NewErasure{Target: target, ID: "erased", Reason: "r"}, time.Now()); err != nil {
+			if _, err := st.Erase(ctx, own, upkeep.NewErasure{Target: target, ID: "erased", Reason: "r"}, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 			r := newRelay(defaultGate, st, bus, time.Now)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -19,10 +19,10 @@ import (
 // No filter checks the copy of an alert for a single peer, and its gate can change while the copy waits in the outbox.
 
 // isCopy reports whether a message sends an alert of this site to a single peer.
-func isCopy(q store.Queued) bool { return q.AlertID != "" && q.Peer != "" && q.Proof == nil }
+func isCopy(q outboxdb.Queued) bool { return q.AlertID != "" && q.Peer != "" && q.Proof == nil }
 
 // isRejected reports whether a message is a copy that the gate of its peer rejects.
-func isRejected(gates federation.Gates, q store.Queued) bool {
+func isRejected(gates federation.Gates, q outboxdb.Queued) bool {
 	var alert federation.SharedAlert
 	if !isCopy(q) || json.Unmarshal(q.Payload, &alert) != nil { // the peer rejects an invalid one
 		return false
@@ -34,7 +34,7 @@ func isRejected(gates federation.Gates, q store.Queued) bool {
 }
 
 // gatesFor returns the outbound gates if one of the messages is a copy, and the zero value otherwise.
-func (r relay) gatesFor(ctx context.Context, queued []store.Queued) (federation.Gates, error) {
+func (r relay) gatesFor(ctx context.Context, queued []outboxdb.Queued) (federation.Gates, error) {
 	if !slices.ContainsFunc(queued, isCopy) {
 		return federation.Gates{}, nil
 	}
@@ -43,7 +43,7 @@ func (r relay) gatesFor(ctx context.Context, queued []store.Queued) (federation.
 
 // withdrawOvertaken deletes the published copies whose gate has become stricter since it was checked, because peeradmit
 // may have searched the stream before they arrived.
-func (r relay) withdrawOvertaken(ctx context.Context, checked federation.Gates, sent []store.Queued,
+func (r relay) withdrawOvertaken(ctx context.Context, checked federation.Gates, sent []outboxdb.Queued,
 	sequences []uint64) error {
 	gates, err := r.gatesFor(ctx, sent)
 	if err != nil || maps.EqualFunc(gates.Peers, checked.Peers, federation.Gate.Equal) {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // deleteIfErased deletes and overwrites a published message if it has content that was erased from its alert.
-func (r relay) deleteIfErased(ctx context.Context, m store.Confirmed, alert federation.Alert) error {
+func (r relay) deleteIfErased(ctx context.Context, m outboxdb.Confirmed, alert federation.Alert) error {
 	if alert.Erased == "" || m.Sequence == 0 {
 		return nil
 	}

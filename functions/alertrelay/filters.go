@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -31,7 +31,7 @@ type filterCheck struct {
 }
 
 // isForAllPeers reports whether a message shares an alert on the subject that several peers read.
-func isForAllPeers(q store.Queued) bool {
+func isForAllPeers(q outboxdb.Queued) bool {
 	return slices.ContainsFunc(federation.Severities(),
 		func(s federation.Severity) bool { return q.Subject == subject.Alert(s) })
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/kit/streamscan"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -72,7 +72,7 @@ func (r relay) scanPositions(ctx context.Context, from time.Time) error {
 	case !from.IsZero():
 		config = jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartTimePolicy, OptStartTime: &from}
 	}
-	var page []store.Confirmed
+	var page []outboxdb.Confirmed
 	var publishedAt time.Time
 	save := func() error {
 		if len(page) == 0 {
@@ -89,7 +89,7 @@ func (r relay) scanPositions(ctx context.Context, from time.Time) error {
 	visit := func(msg jetstream.Msg, meta *jetstream.MsgMetadata) (more bool, err error) {
 		m := r.identify(msg.Data())
 		m.Peer = subject.AlertRecipient(msg.Subject())
-		page = append(page, store.Confirmed{Queued: store.Queued{Outgoing: m}, Sequence: meta.Sequence.Stream})
+		page = append(page, outboxdb.Confirmed{Queued: outboxdb.Queued{Outgoing: m}, Sequence: meta.Sequence.Stream})
 		publishedAt = meta.Timestamp
 		if len(page) == maxBatch {
 			err = save()

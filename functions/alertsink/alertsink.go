@@ -26,6 +26,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -126,8 +127,8 @@ func (s sink) recordDeadLetter(ctx context.Context, payload []byte, reason error
 		alert.RaisedAt.Year() < 1970 || alert.RaisedAt.Year() > 9999 {
 		return nil
 	}
-	return s.store.SaveRejectedAlerts(ctx, store.RejectedAlert{
+	return s.store.SaveRejectedAlerts(ctx, deliverydb.RejectedAlert{
 		OriginSite: origin, OriginID: alert.OriginID, Version: max(alert.Version, 1), RaisedAt: alert.RaisedAt, At: s.now(),
-		Rule: store.RuleDeadLetter, Reason: fault.Of(reason).Message,
+		Rule: deliverydb.RuleDeadLetter, Reason: fault.Of(reason).Message,
 	})
 }

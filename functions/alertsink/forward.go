@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -82,7 +83,7 @@ func (s sink) newForwarder(ctx context.Context, peers []federation.SiteID, batch
 // their origin. It also skips replays, which were already forwarded, unless the origin has retracted them or sent them
 // again for one peer.
 func (f forwarder) messages(from federation.SiteID, batch []signedAlert,
-	arrived []store.ReceivedAlert) (messages []store.Outgoing) {
+	arrived []intake.ReceivedAlert) (messages []outboxdb.Outgoing) {
 	if f.primary == "" {
 		return nil
 	}
@@ -112,7 +113,7 @@ func (f forwarder) messages(from federation.SiteID, batch []signedAlert,
 //
 // If the alert is retracted, each message also withdraws it from the stream of this site. If there is no recipient for
 // a retracted alert, forward returns one message without a subject, which only withdraws the alert.
-func (f forwarder) forward(signed signedAlert) (messages []store.Outgoing) {
+func (f forwarder) forward(signed signedAlert) (messages []outboxdb.Outgoing) {
 	alert := signed.Said
 	severity, recipient, ok := subject.ForwardTarget(signed.Proof.Subject)
 	if !ok {
@@ -121,7 +122,7 @@ func (f forwarder) forward(signed signedAlert) (messages []store.Outgoing) {
 	version := max(alert.AlertVersion, 1)
 	// resentID is the message ID of an alert that the origin sent again; otherwise it is empty.
 	add := func(subj string, to federation.SiteID, resentID string) {
-		messages = append(messages, store.Outgoing{
+		messages = append(messages, outboxdb.Outgoing{
 			Subject: subj, MsgID: federation.ForwardedMsgID(f.primary, alert.OriginSite, alert.OriginID, version, to, resentID),
 			Priority: severity.Rank(), AlertID: federation.ForwardedAlertID(alert.OriginSite, alert.OriginID),
 			Version: version, Peer: to,

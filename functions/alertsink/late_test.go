@@ -13,7 +13,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -30,7 +31,7 @@ func TestLateAlertNeedsSignatureAndAudience(t *testing.T) {
 	natstest.Run(t, bus, New(st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
 	statement, err := audience.Statement{Number: 1, Rules: 5, Peers: map[federation.SiteID]int64{own: 5, hub: 1}}.Entry(origin)
 	if err == nil {
-		_, err = st.StoreEntries(ctx, own, hub, 0, store.EntriesPage{Statements: []federation.Entry{statement}}, now, nil)
+		_, err = st.StoreEntries(ctx, own, hub, 0, logsync.EntriesPage{Statements: []federation.Entry{statement}}, now, nil)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +108,7 @@ func TestNewStandbyStoresSignedMessagesAtOnce(t *testing.T) {
 	if _, err := st.RecordOwnHeartbeat(ctx, own, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if err := st.ReplaceRoster(ctx, "", store.Roster{ID: "1", Standby: own.ID}, time.Now()); err != nil {
+	if err := st.ReplaceRoster(ctx, "", meshdb.Roster{ID: "1", Standby: own.ID}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := s.forPeers(ctx, batch); err != nil || len(got) != 1 {

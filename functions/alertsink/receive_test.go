@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/alertsink"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -233,7 +234,7 @@ func TestInboundGateAppliesToNewAlertsButNotToUpdates(t *testing.T) {
 		map[string]int{"stored": 2, "updated": 1, "refused": 1})
 	m.equal("dead letters", m.counts("aurora_function_dead_letters_total", "trigger"), map[string]int{})
 	rejected, err := m.store.RejectedAlerts(t.Context(), peer)
-	if err != nil || len(rejected) != 1 || rejected[0].OriginID != "low" || rejected[0].Rule == store.RuleDeadLetter ||
+	if err != nil || len(rejected) != 1 || rejected[0].OriginID != "low" || rejected[0].Rule == deliverydb.RuleDeadLetter ||
 		!rejected[0].RaisedAt.Equal(raisedAt) {
 		t.Errorf("rejected alerts: %+v, %v", rejected, err)
 	}
@@ -249,7 +250,7 @@ func TestInvalidAlertsBecomeDeadLetters(t *testing.T) {
 	// The foreign alert is not recorded: site-b must not decide what site-a accepts from site-c.
 	rejected, err := m.store.RejectedAlerts(t.Context(), peer)
 	if err != nil || len(rejected) != 1 || rejected[0].OriginID != "invalid" || rejected[0].Version != 3 ||
-		rejected[0].Rule != store.RuleDeadLetter {
+		rejected[0].Rule != deliverydb.RuleDeadLetter {
 		t.Errorf("rejected alerts of %s: %+v, %v", peer, rejected, err)
 	}
 	if rejected, err = m.store.RejectedAlerts(t.Context(), "site-c"); err != nil || len(rejected) != 0 {

@@ -9,7 +9,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertid"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -33,7 +36,7 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 	return s.storeVerified(ctx, from, batch, false)
 }
 
-// storeVerified stores alerts that this site may have. See [store.ReceivedBatch] for isLate.
+// storeVerified stores alerts that this site may have. See [intake.ReceivedBatch] for isLate.
 func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch []signedAlert, isLate bool) error {
 	own, now := s.bus.Site().ID, s.now()
 	gates, relayPeers, err := s.store.Inbound(ctx, own, federation.InboundGate())
@@ -50,7 +53,7 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 	}
 
 	accepted := make([]federation.Alert, 0, len(batch))
-	var rejected []store.RejectedAlert
+	var rejected []deliverydb.RejectedAlert
 	reasons := function.Rejected{} // of the rejected alerts, by index in the batch
 	counts := outcomeCounts{}
 	for i, signed := range batch {
@@ -65,7 +68,7 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 		}
 		if d := decisions[i]; !d.Admitted {
 			reasons[i] = fmt.Sprintf("rejected by %s: %s", own, d.Reason)
-			rejected = append(rejected, store.RejectedAlert{
+			rejected = append(rejected, deliverydb.RejectedAlert{
 				OriginSite: origin, OriginID: alert.OriginID, Version: max(alert.AlertVersion, 1), Rule: d.Rule, Reason: d.Reason,
 				RaisedAt: alert.RaisedAt, At: now,
 			})
@@ -85,14 +88,14 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 	if err != nil {
 		return err
 	}
-	var state store.RecoveryState
+	var state recoverydb.State
 	if slices.ContainsFunc(accepted, func(a federation.Alert) bool { return a.Version > 1 }) {
 		if state, err = s.store.RecoveryState(ctx); err != nil {
 			return err
 		}
 	}
 	wake := outbox.WakeForEvents
-	messages := func(arrived []store.ReceivedAlert) []store.Outgoing {
+	messages := func(arrived []intake.ReceivedAlert) []outboxdb.Outgoing {
 		forwarded := forwarder.messages(from, batch, arrived)
 		if len(forwarded) > 0 {
 			wake = outbox.Wake
@@ -103,7 +106,7 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 	if err != nil {
 		return err
 	}
-	arrivals, err := s.store.ReceiveBatch(ctx, store.ReceivedBatch{
+	arrivals, err := s.store.ReceiveBatch(ctx, intake.ReceivedBatch{
 		Alerts: accepted, Rejected: rejected, Messages: messages, Signed: signed, IsLate: isLate,
 	})
 	if err != nil {
@@ -122,14 +125,14 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 
 // newEvents returns the events for the console of this site: those about updated alerts, and those about new
 // ones. A changed alert that returns after a recovery has both, because the site may have had an older version.
-func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert,
-	last store.Recovery) (events []store.Outgoing) {
+func newEvents(own federation.SiteID, now time.Time, arrived []intake.ReceivedAlert,
+	last recoverydb.Recovery) (events []outboxdb.Outgoing) {
 	created := make([]federation.Alert, 0, len(arrived))
 	var ofStatus []federation.Event
 	var backfilled []string
 	for i := range arrived {
 		a := &arrived[i]
-		if a.Arrival == store.Stored {
+		if a.Arrival == intake.Stored {
 			// A muted alert has its event when it returns to the queue. An erasure can overtake its alert.
 			if a.Alert.IsMuted() || a.Alert.Erased == federation.EraseAlert {
 				continue
@@ -148,11 +151,11 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 		if a.IsWorkedOn {
 			ofStatus = append(ofStatus, updated)
 		} else {
-			events = append(events, store.EventMessage(own, updated, a.Alert.ID))
+			events = append(events, outboxdb.EventMessage(own, updated, a.Alert.ID))
 		}
 	}
-	return slices.Concat(store.StoredMessages(own, now, created), events, store.StatusMessages(own, ofStatus),
-		store.TimelineMessages(own, now, backfilled, "backfilled"))
+	return slices.Concat(outboxdb.StoredMessages(own, now, created), events, outboxdb.StatusMessages(own, ofStatus),
+		outboxdb.TimelineMessages(own, now, backfilled, "backfilled"))
 }
 
 // decide returns the decision of the inbound gate for each alert. If another version of an alert is already stored, or
@@ -197,8 +200,8 @@ func replayHash(signed signedAlert) string {
 // outcomes are the label values of aurora_alerts_received_total.
 var outcomes = []string{"stored", "updated", "replay", "refused", "echo"}
 
-var arrivalOutcomes = map[store.Arrival]string{
-	store.Stored: "stored", store.Updated: "updated", store.Replayed: "replay",
+var arrivalOutcomes = map[intake.Arrival]string{
+	intake.Stored: "stored", intake.Updated: "updated", intake.Replayed: "replay",
 }
 
 // outcomeCounts counts alerts by origin and outcome.

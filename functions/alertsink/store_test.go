@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertid"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -57,11 +58,11 @@ func TestLocalIDKeepsOrderAndDependsOnOrigin(t *testing.T) {
 func TestAlertThatReturnsInNewVersionCountsAsChanged(t *testing.T) {
 	now := time.Now()
 	a := federation.Alert{ID: "a", Version: 7, Origin: &federation.Origin{RaisedAt: now.Add(-time.Hour)}}
-	arrived := []store.ReceivedAlert{{Alert: a, Arrival: store.Stored}}
-	if events := newEvents("site-a", now, arrived, store.Recovery{}); len(events) != 1 {
+	arrived := []intake.ReceivedAlert{{Alert: a, Arrival: intake.Stored}}
+	if events := newEvents("site-a", now, arrived, recoverydb.Recovery{}); len(events) != 1 {
 		t.Errorf("without a recovery, there are %d events, want 1", len(events))
 	}
-	events := newEvents("site-a", now, arrived, store.Recovery{NoticedAt: now})
+	events := newEvents("site-a", now, arrived, recoverydb.Recovery{NoticedAt: now})
 	if len(events) != 2 || !strings.Contains(string(events[1].Payload), `"change":"v7"`) {
 		t.Errorf("after a recovery, the events are %+v", events)
 	}
@@ -69,7 +70,7 @@ func TestAlertThatReturnsInNewVersionCountsAsChanged(t *testing.T) {
 
 func TestAlertThatArrivesAfterItsErasureCausesNoEvent(t *testing.T) {
 	a := federation.Alert{ID: "a", Version: 1, Origin: &federation.Origin{}, Erased: federation.EraseAlert}
-	if events := newEvents("site-a", time.Now(), []store.ReceivedAlert{{Alert: a, Arrival: store.Stored}}, store.Recovery{}); len(events) > 0 {
+	if events := newEvents("site-a", time.Now(), []intake.ReceivedAlert{{Alert: a, Arrival: intake.Stored}}, recoverydb.Recovery{}); len(events) > 0 {
 		t.Errorf("the events are %+v", events)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -107,7 +107,7 @@ func recordText(e access.Record) string {
 
 func (w *auditWalk) find(text string) []access.Record {
 	w.t.Helper()
-	records, _, err := w.store.FindAudit(w.t.Context(), store.AuditQuery{Text: text})
+	records, _, err := w.store.FindAudit(w.t.Context(), accessdb.AuditQuery{Text: text})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -103,7 +103,7 @@ func (s *site) publish(t *testing.T, id string) {
 // publishBatch publishes one message about several alerts.
 func (s *site) publishBatch(t *testing.T, ids ...string) {
 	t.Helper()
-	m := store.StoredMessages(identity.ID, noon, alertsOf(ids))[0]
+	m := outboxdb.StoredMessages(identity.ID, noon, alertsOf(ids))[0]
 	if _, err := s.bus.JetStream().Publish(t.Context(), m.Subject, m.Payload); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	app "github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/settings"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 
@@ -147,7 +147,7 @@ func TestDemandedSecondFactorAcceptsEachCodeOnce(t *testing.T) {
 	// Ben has chosen his password before the site demanded a second factor.
 	_, token, _ := strings.Cut(s.link(t, "ben", access.RoleViewer), "=")
 	if err := s.store.UseLink(t.Context(), access.Hash(token), people.Credentials{PasswordHash: people.HashPassword(password)},
-		store.NewSession{Hash: access.Hash("old"), At: s.now(), Until: s.now().Add(time.Hour)}); err != nil {
+		accessdb.NewSession{Hash: access.Hash("old"), At: s.now(), Until: s.now().Add(time.Hour)}); err != nil {
 		t.Fatal(err)
 	}
 	s.get(t, "auroramesh_session=old", "/api/v1/access/me").is(t, 401)

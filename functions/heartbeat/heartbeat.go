@@ -20,6 +20,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -165,7 +166,7 @@ func (h heartbeat) publish(ctx context.Context, g federation.Gossip, before fede
 	return err
 }
 
-func (h heartbeat) routesAndGates(ctx context.Context) (routes store.Routes, gates federation.Gates, err error) {
+func (h heartbeat) routesAndGates(ctx context.Context) (routes meshdb.Routes, gates federation.Gates, err error) {
 	if routes, err = h.store.Routes(ctx, h.bus.Site()); err == nil {
 		gates, err = h.store.Gates(ctx, h.bus.Site().ID, federation.Outbound, h.gate)
 	}
@@ -173,7 +174,7 @@ func (h heartbeat) routesAndGates(ctx context.Context) (routes store.Routes, gat
 }
 
 // addState adds each part of the stored state that it can read to the gossip. It does not write to the database.
-func (h heartbeat) addState(ctx context.Context, g *federation.Gossip, routes store.Routes,
+func (h heartbeat) addState(ctx context.Context, g *federation.Gossip, routes meshdb.Routes,
 	gates federation.Gates) (err error) {
 	// Peers that are not listed continue to exchange alerts directly.
 	g.PassesFor = routes.ForwardsFor[:min(len(routes.ForwardsFor), federation.MaxPassesFor)]

@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -398,7 +399,7 @@ func TestHeartbeatHasNoStatementIfSiteIsRevoked(t *testing.T) {
 	if g, _ := s.nextGossip(0); g.Statement == nil {
 		t.Fatal("the heartbeat lacks the new statement")
 	}
-	roster := store.Roster{ID: "one", Number: 1, Revoked: []federation.SiteID{storetest.NumberedSite(0)}}
+	roster := meshdb.Roster{ID: "one", Number: 1, Revoked: []federation.SiteID{storetest.NumberedSite(0)}}
 	if err := s.store.ReplaceRoster(t.Context(), "", roster, s.now()); err != nil {
 		t.Fatal(err)
 	}

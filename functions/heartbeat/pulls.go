@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -20,7 +20,7 @@ const (
 
 // pulls returns the consumers of the peers at which no pull request waits. It returns nil if the peers must watch their
 // requests themselves, also after an error: deliverywatch reads the same consumers and reports it.
-func (h heartbeat) pulls(ctx context.Context, routes store.Routes) *federation.PullState {
+func (h heartbeat) pulls(ctx context.Context, routes meshdb.Routes) *federation.PullState {
 	if h.interval > federation.MaxPullsInterval {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -16,7 +16,7 @@ const maxAbsent = 100
 
 // addReach adds the sites that this site does not reach to the gossip.
 func (h heartbeat) addReach(ctx context.Context, g *federation.Gossip, links []federation.Link,
-	routes store.Routes) error {
+	routes meshdb.Routes) error {
 	if slices.ContainsFunc(routes.Sites, func(s federation.Site) bool { return s.Local && lostsite.IsHub(s) }) {
 		g.Reach = h.reportOfHub(g, links)
 	}

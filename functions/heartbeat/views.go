@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -28,7 +28,7 @@ const maxLatencyViews = 2
 // It also requests the views that this site does not have. last is the time of the previous heartbeat, and relayed are
 // the peers that get the alerts of this site from the primary.
 func (h heartbeat) addViews(ctx context.Context, g *federation.Gossip, links []federation.Link, last time.Time,
-	relayed map[federation.SiteID]store.RelayedPeer) error {
+	relayed map[federation.SiteID]meshdb.RelayedPeer) error {
 	sent, err := h.store.LastSentViews(ctx)
 	if err != nil {
 		return err

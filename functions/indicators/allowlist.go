@@ -6,7 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -27,7 +27,7 @@ func (w watcher) allowLists(ctx context.Context) (*policyfile.AllowLists, error)
 		return nil, err
 	}
 	if p.Publisher != w.store.Publisher() {
-		p = store.Policy{}
+		p = policydb.Policy{}
 	}
 	w.allowed.mu.Lock()
 	defer w.allowed.mu.Unlock()

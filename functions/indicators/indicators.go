@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -274,11 +275,11 @@ func (w watcher) search(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		searched := make([]store.SearchedIndicator, len(due))
+		searched := make([]indicatordb.SearchedIndicator, len(due))
 		for n, i := range due {
 			if _, isAllowed := lists.Find(i.Value); isAllowed { // an earlier sighting ends
 				none := federation.Sighting{Site: own, State: federation.SearchComplete}
-				searched[n] = store.SearchedIndicator{Indicator: i, Found: none, Report: none}
+				searched[n] = indicatordb.SearchedIndicator{Indicator: i, Found: none, Report: none}
 				continue
 			}
 			gate := gates.For(i.Site)
@@ -298,10 +299,10 @@ func (w watcher) search(ctx context.Context) error {
 
 // searchFor searches the alerts of this site for one indicator. The parameter gate is the gate for its site.
 func (w watcher) searchFor(ctx context.Context, i federation.Indicator,
-	gate federation.Gate) (store.SearchedIndicator, error) {
+	gate federation.Gate) (indicatordb.SearchedIndicator, error) {
 	own, question := w.bus.Site().ID, match.Indicator(i.Type, i.Value)
 	matches, err := w.store.FindMatches(ctx, "", question, time.Time{})
-	searched := store.SearchedIndicator{Indicator: i, Found: sightingOf(matches.Found(own))}
+	searched := indicatordb.SearchedIndicator{Indicator: i, Found: sightingOf(matches.Found(own))}
 	for _, a := range matches.Alerts {
 		searched.Strictest = label.Strictest(searched.Strictest, a.TLP)
 	}

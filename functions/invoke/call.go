@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/fn"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -28,8 +28,8 @@ const (
 )
 
 // call makes one attempt.
-func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) store.Attempt {
-	a := store.Attempt{Call: j.call, TLP: j.event.TLP}
+func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) functiondb.Attempt {
+	a := functiondb.Attempt{Call: j.call, TLP: j.event.TLP}
 	if j.event.Alert != nil {
 		a.Seen = new(j.event.Alert.Seen())
 	}
@@ -98,7 +98,7 @@ func (v invoker) explainSilence(ctx context.Context, f federation.OwnFunction, s
 }
 
 // failed returns the attempt that ends a call with an error.
-func failed(a store.Attempt, err error) store.Attempt {
+func failed(a functiondb.Attempt, err error) functiondb.Attempt {
 	text := []rune(strings.Join(strings.FieldsFunc(strings.ToValidUTF8(err.Error(), "?"), func(r rune) bool {
 		return r <= ' ' || r == 0x7f
 	}), " "))
@@ -111,7 +111,7 @@ func failed(a store.Attempt, err error) store.Attempt {
 
 // retryOrFail returns the failed attempt, which ends the call if it was the last one. A person repeats a call on
 // demand.
-func (v invoker) retryOrFail(f federation.OwnFunction, a store.Attempt, err error) store.Attempt {
+func (v invoker) retryOrFail(f federation.OwnFunction, a functiondb.Attempt, err error) functiondb.Attempt {
 	if a = failed(a, err); !a.IsDemand() && a.Call.Failures+1 < f.Attempts {
 		a.State, a.RetryAt = federation.CallWaiting, v.now().Add(min(minRetry<<a.Call.Failures, maxRetry))
 	}
@@ -119,7 +119,7 @@ func (v invoker) retryOrFail(f federation.OwnFunction, a store.Attempt, err erro
 }
 
 // unreachable returns the attempt that does not count. It ends only a call on demand, for which a person waits.
-func unreachable(a store.Attempt, reason string) store.Attempt {
+func unreachable(a functiondb.Attempt, reason string) functiondb.Attempt {
 	a.Unreachable, a.State = true, federation.CallWaiting
 	if a.IsDemand() {
 		a.State, a.Error = federation.CallFailed, reason

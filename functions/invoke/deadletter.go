@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -18,13 +18,13 @@ import (
 
 // letter is the payload of a dead letter. It names the alert, but does not contain it.
 type letter struct {
-	store.Call
+	functiondb.Call
 	// FailedFor lets an erasure find the letter; see [federation.Entry.IsErasedIn].
 	FailedFor string `json:"failed_for,omitempty"`
 }
 
 // deadLetter stores the dead letter for a failed call. The server ignores a repetition.
-func (v invoker) deadLetter(ctx context.Context, a store.Attempt) error {
+func (v invoker) deadLetter(ctx context.Context, a functiondb.Attempt) error {
 	// After an erasure the call is made again, and this error can quote the erased content.
 	if isCurrent, err := v.store.IsCurrent(ctx, a.Call); err != nil || !isCurrent {
 		return err

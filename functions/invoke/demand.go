@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -19,8 +19,8 @@ import (
 )
 
 // newCall returns a call with a random ID for something that happens now.
-func (v invoker) newCall(name string, t federation.FunctionEventType) store.Call {
-	return store.Call{ID: uuid.New().String(), Function: name,
+func (v invoker) newCall(name string, t federation.FunctionEventType) functiondb.Call {
+	return functiondb.Call{ID: uuid.New().String(), Function: name,
 		Event: federation.FunctionEvent{Type: t, Time: v.now().UTC()}}
 }
 
@@ -44,7 +44,7 @@ func (v invoker) demand(ctx context.Context, t ask.FunctionTarget) (federation.F
 	if _, err := v.eventFor(ctx, f, c); err != nil {
 		return federation.FunctionCall{}, err
 	}
-	if _, err := v.store.AddCalls(ctx, []store.Call{c}, v.now()); err != nil {
+	if _, err := v.store.AddCalls(ctx, []functiondb.Call{c}, v.now()); err != nil {
 		return federation.FunctionCall{}, err
 	}
 	v.announce(ctx, subject.InvokeCalls(v.site), f.Name)
@@ -52,7 +52,7 @@ func (v invoker) demand(ctx context.Context, t ask.FunctionTarget) (federation.F
 }
 
 // aim sets the alert, the IOC and the person of a call.
-func (v invoker) aim(ctx context.Context, c *store.Call, t ask.FunctionTarget) error {
+func (v invoker) aim(ctx context.Context, c *functiondb.Call, t ask.FunctionTarget) error {
 	if c.Event.Type == federation.EventDemand {
 		c.Event.Person = access.PersonOf(ctx).Name
 	}
@@ -83,8 +83,9 @@ func (v invoker) aim(ctx context.Context, c *store.Call, t ask.FunctionTarget) e
 }
 
 // eventFor returns the event of one call, or a Conflict error if the function may not see it.
-func (v invoker) eventFor(ctx context.Context, f store.Function, c store.Call) (federation.FunctionEvent, error) {
-	jobs, err := v.prepare(ctx, f, []store.Call{c})
+func (v invoker) eventFor(ctx context.Context, f functiondb.Function,
+	c functiondb.Call) (federation.FunctionEvent, error) {
+	jobs, err := v.prepare(ctx, f, []functiondb.Call{c})
 	if err != nil {
 		return federation.FunctionEvent{}, err
 	}
@@ -125,10 +126,10 @@ func (v invoker) sample(ctx context.Context, t ask.FunctionTarget) (federation.F
 }
 
 // lastCall returns the call for the last sighting, change of a case or change of a link.
-func (v invoker) lastCall(ctx context.Context, f store.Function) (store.Call, error) {
+func (v invoker) lastCall(ctx context.Context, f functiondb.Function) (functiondb.Call, error) {
 	events, err := v.bus.JetStream().Stream(ctx, subject.EventStream(v.site))
 	if err != nil {
-		return store.Call{}, fmt.Errorf("finding the events: %w", err)
+		return functiondb.Call{}, fmt.Errorf("finding the events: %w", err)
 	}
 	for _, kind := range []federation.EventKind{
 		federation.IndicatorSighted, federation.CaseUpdated, federation.LinkTransition,
@@ -142,12 +143,12 @@ func (v invoker) lastCall(ctx context.Context, f store.Function) (store.Call, er
 			err = json.Unmarshal(msg.Data, &e)
 		}
 		if err != nil {
-			return store.Call{}, fmt.Errorf("reading the last event of the kind %s: %w", kind, err)
+			return functiondb.Call{}, fmt.Errorf("reading the last event of the kind %s: %w", kind, err)
 		}
 		if calls := callsOf(e); len(calls) > 0 && f.Has(triggers[calls[0].Event.Type]) {
 			return v.callFor(f, calls[0]), nil
 		}
 	}
-	return store.Call{}, fault.New(fault.NotFound,
+	return functiondb.Call{}, fault.New(fault.NotFound,
 		"the site has no recent event for the function %s: name an alert, or cause such an event first", f.Name)
 }

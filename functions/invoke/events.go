@@ -16,7 +16,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -42,9 +43,9 @@ var triggers = map[federation.FunctionEventType]federation.FunctionTrigger{
 }
 
 // listening returns the own functions that events start.
-func (v invoker) listening(ctx context.Context) ([]store.Function, error) {
+func (v invoker) listening(ctx context.Context) ([]functiondb.Function, error) {
 	all, err := v.store.OwnFunctions(ctx)
-	return slices.DeleteFunc(all, func(f store.Function) bool {
+	return slices.DeleteFunc(all, func(f functiondb.Function) bool {
 		return !slices.ContainsFunc(f.On, func(t federation.FunctionTrigger) bool { return t != federation.OnDemand })
 	}), err
 }
@@ -102,8 +103,8 @@ type event = recovery.Event
 
 // callsOf returns the calls that an event causes for a function with all triggers. Their ID is a text that identifies
 // what has happened; see [callFor].
-func callsOf(e event) (all []store.Call) {
-	add := func(t federation.FunctionEventType, key string, c store.Call) {
+func callsOf(e event) (all []functiondb.Call) {
+	add := func(t federation.FunctionEventType, key string, c functiondb.Call) {
 		c.ID, c.Event.Type, c.Event.Time = string(t)+"/"+key, t, e.At
 		all = append(all, c)
 	}
@@ -111,34 +112,35 @@ func callsOf(e event) (all []store.Call) {
 	case e.Function != "" || a != nil && a.IsMuted():
 	case e.Kind == federation.AlertsStored:
 		for _, id := range e.IDs {
-			add(federation.EventAlertCreated, id, store.Call{AlertID: id})
+			add(federation.EventAlertCreated, id, functiondb.Call{AlertID: id})
 		}
 	case e.Kind == federation.AlertsUpdated:
 		for id, change := range e.Changes {
-			add(federation.EventAlertChanged, id+"/"+change, store.Call{AlertID: id})
+			add(federation.EventAlertChanged, id+"/"+change, functiondb.Call{AlertID: id})
 		}
 	case a != nil && e.Kind == federation.AlertStored:
-		add(federation.EventAlertCreated, a.ID, store.Call{AlertID: a.ID})
+		add(federation.EventAlertCreated, a.ID, functiondb.Call{AlertID: a.ID})
 	case a != nil && e.Change != "":
-		add(federation.EventAlertChanged, a.ID+"/"+e.Change, store.Call{AlertID: a.ID})
+		add(federation.EventAlertChanged, a.ID+"/"+e.Change, functiondb.Call{AlertID: a.ID})
 	case a != nil && !e.At.Truncate(time.Microsecond).After(a.UpdatedAt): // a note leaves the time of its alert as it is
-		add(federation.EventAlertChanged, fmt.Sprint(a.ID, "/", a.UpdatedAt.UnixMicro()), store.Call{AlertID: a.ID})
+		add(federation.EventAlertChanged, fmt.Sprint(a.ID, "/", a.UpdatedAt.UnixMicro()), functiondb.Call{AlertID: a.ID})
 	case e.Sighting != nil:
 		// Further records of the same alerts are no new event.
 		s := e.Sighting
 		add(federation.EventSighting, fmt.Sprintf("%s/%s/%d/%s/%s", s.Site, s.AddedBy, s.Alerts, s.Type, s.Value),
-			store.Call{Event: federation.FunctionEvent{Sighting: s}})
+			functiondb.Call{Event: federation.FunctionEvent{Sighting: s}})
 	case e.CaseID != "":
-		add(federation.EventCase, e.CaseID+"/"+cmp.Or(e.Change, fmt.Sprint(e.At.UnixNano())), store.Call{CaseID: e.CaseID})
+		add(federation.EventCase, e.CaseID+"/"+cmp.Or(e.Change, fmt.Sprint(e.At.UnixNano())),
+			functiondb.Call{CaseID: e.CaseID})
 	case e.Transition != nil && e.Transition.From != e.Transition.To:
 		add(federation.EventLink, fmt.Sprint(e.Transition.ID, "/", e.Transition.To, "/", e.At.UnixNano()),
-			store.Call{Event: federation.FunctionEvent{Link: e.Transition}})
+			functiondb.Call{Event: federation.FunctionEvent{Link: e.Transition}})
 	}
 	return all
 }
 
 // callFor returns one of the calls of [callsOf] for a function. A repeated event gives the same ID.
-func (v invoker) callFor(f store.Function, c store.Call) store.Call {
+func (v invoker) callFor(f functiondb.Function, c functiondb.Call) functiondb.Call {
 	if s := c.Event.Sighting; s != nil && f.May(federation.MayRaise) {
 		// Its own alerts can be the next sighting, and would start it without end.
 		c.ID = fmt.Sprintf("%s/%d/%s/%s", s.Site, c.Event.Time.Truncate(sightingPeriod).Unix(), s.Type, s.Value)
@@ -150,7 +152,7 @@ func (v invoker) callFor(f store.Function, c store.Call) store.Call {
 
 // collect stores the calls that events cause. If the query of a function fails, it stores those of the others first.
 func (v invoker) collect(ctx context.Context, events []event) error {
-	var happened []store.Call
+	var happened []functiondb.Call
 	for _, e := range events {
 		happened = append(happened, callsOf(e)...)
 	}
@@ -163,7 +165,7 @@ func (v invoker) collect(ctx context.Context, events []event) error {
 	}
 	var failed []error
 	for part := range slices.Chunk(happened, alertsPerQuery) {
-		var calls []store.Call
+		var calls []functiondb.Call
 		var names []string
 		for _, f := range all {
 			selected, err := v.selected(ctx, f, part)
@@ -183,8 +185,9 @@ func (v invoker) collect(ctx context.Context, events []event) error {
 }
 
 // selected returns the calls that the triggers and the query of a function select.
-func (v invoker) selected(ctx context.Context, f store.Function, happened []store.Call) ([]store.Call, error) {
-	var calls []store.Call
+func (v invoker) selected(ctx context.Context, f functiondb.Function,
+	happened []functiondb.Call) ([]functiondb.Call, error) {
+	var calls []functiondb.Call
 	var ids []string
 	readClock := sync.OnceValues(func() (clock.Reading, error) { return v.clock.Read(ctx) })
 	for _, c := range happened {
@@ -222,12 +225,12 @@ func (v invoker) selected(ctx context.Context, f store.Function, happened []stor
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "the query of the function %s is not valid: %v", f.Name, err)
 		}
-		if ids, err = v.store.MatchingIDs(ctx, store.Selection{Query: terms, Own: v.site}, ids); err != nil {
+		if ids, err = v.store.MatchingIDs(ctx, querydb.Selection{Query: terms, Own: v.site}, ids); err != nil {
 			return nil, err
 		}
 	}
 	slices.Sort(ids)
-	return slices.DeleteFunc(calls, func(c store.Call) bool {
+	return slices.DeleteFunc(calls, func(c functiondb.Call) bool {
 		_, matches := slices.BinarySearch(ids, c.AlertID)
 		return c.AlertID != "" && (!matches || slices.Contains(raised, c.AlertID))
 	}), nil

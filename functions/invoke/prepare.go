@@ -7,21 +7,21 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/recovery"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // job is a call with the event that its function gets now.
 type job struct {
-	call  store.Call
+	call  functiondb.Call
 	event federation.FunctionEvent
 	// withheld is the reason why the function does not get the event, or empty.
 	withheld string
 }
 
 // prepare reads the alerts and cases of calls, and decides what the function sees. Each event passes this decision.
-func (v invoker) prepare(ctx context.Context, f store.Function, calls []store.Call) ([]job, error) {
+func (v invoker) prepare(ctx context.Context, f functiondb.Function, calls []functiondb.Call) ([]job, error) {
 	alerts, err := v.alertsOf(ctx, calls)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (v invoker) prepare(ctx context.Context, f store.Function, calls []store.Ca
 }
 
 // alertsOf returns the alerts of calls by ID, as the API returns them.
-func (v invoker) alertsOf(ctx context.Context, calls []store.Call) (map[string]federation.Alert, error) {
+func (v invoker) alertsOf(ctx context.Context, calls []functiondb.Call) (map[string]federation.Alert, error) {
 	var ids []string
 	for _, c := range calls {
 		if c.AlertID != "" {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -42,7 +42,7 @@ func (v invoker) replay(ctx context.Context, r ask.FunctionReplay) (done ask.Fun
 	if err := cmp.Or(err, page.CheckExact()); err != nil {
 		return done, err
 	}
-	var calls []store.Call
+	var calls []functiondb.Call
 	for _, a := range page.Items {
 		if !strings.HasPrefix(a.Sensor(), federation.FunctionPrefix) {
 			c := v.newCall(f.Name, kind)

@@ -9,7 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -18,16 +18,16 @@ import (
 const saveTimeout = 15 * time.Second
 
 // changesAlerts reports whether a result needs the function alertintake.
-func changesAlerts(a store.Attempt) bool {
+func changesAlerts(a functiondb.Attempt) bool {
 	return a.Result.Triages() || a.Result.Note != "" || len(a.Result.Alerts) > 0
 }
 
 // saveAll stores the attempts of one function. While the database or NATS is unavailable, it keeps trying until ctx
 // ends, so that the function is not called again.
-func (v invoker) saveAll(ctx context.Context, attempts []store.Attempt) {
+func (v invoker) saveAll(ctx context.Context, attempts []functiondb.Attempt) {
 	for _, a := range attempts {
 		if changesAlerts(a) {
-			v.saveBatch(ctx, []store.Attempt{a})
+			v.saveBatch(ctx, []functiondb.Attempt{a})
 		}
 	}
 	if plain := slices.DeleteFunc(slices.Clone(attempts), changesAlerts); len(plain) > 0 {
@@ -37,7 +37,7 @@ func (v invoker) saveAll(ctx context.Context, attempts []store.Attempt) {
 
 // saveBatch stores attempts together. If that fails for another reason than an outage, it finds the result that is the
 // cause, and stores its call as failed.
-func (v invoker) saveBatch(ctx context.Context, attempts []store.Attempt) {
+func (v invoker) saveBatch(ctx context.Context, attempts []functiondb.Attempt) {
 	name := attempts[0].Call.Function
 	for tries := 1; ctx.Err() == nil; tries++ {
 		err := v.saveOnce(ctx, attempts)
@@ -53,7 +53,7 @@ func (v invoker) saveBatch(ctx context.Context, attempts []store.Attempt) {
 			return
 		case attempts[0].State == federation.CallSucceeded:
 			v.log.WarnContext(ctx, "failed to store a result", "name", name, "call", attempts[0].Call.ID, "error", err)
-			attempts = []store.Attempt{failed(attempts[0], fmt.Errorf("storing the result: %s", fault.Of(err).Message))}
+			attempts = []functiondb.Attempt{failed(attempts[0], fmt.Errorf("storing the result: %s", fault.Of(err).Message))}
 			continue
 		}
 		if tries == 3 {
@@ -63,7 +63,7 @@ func (v invoker) saveBatch(ctx context.Context, attempts []store.Attempt) {
 	}
 }
 
-func (v invoker) saveOnce(ctx context.Context, attempts []store.Attempt) error {
+func (v invoker) saveOnce(ctx context.Context, attempts []functiondb.Attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
 	if changesAlerts(attempts[0]) {

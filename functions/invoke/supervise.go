@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -80,7 +80,7 @@ func (s *supervisor) update(ctx context.Context) (wait time.Duration, err error)
 		return 0, err
 	}
 	for name, w := range s.workers {
-		if !slices.ContainsFunc(all, func(f store.Function) bool { return f.Name == name }) {
+		if !slices.ContainsFunc(all, func(f functiondb.Function) bool { return f.Name == name }) {
 			w.stop()
 			delete(s.workers, name)
 		}
@@ -99,7 +99,7 @@ func (s *supervisor) update(ctx context.Context) (wait time.Duration, err error)
 }
 
 // schedule queues the calls of the schedules that are due, and returns the time until it must look again.
-func (s *supervisor) schedule(ctx context.Context, all []store.Function) (time.Duration, error) {
+func (s *supervisor) schedule(ctx context.Context, all []functiondb.Function) (time.Duration, error) {
 	wait := listInterval
 	for _, f := range all {
 		if f.NextAt.IsZero() {
@@ -121,7 +121,7 @@ func (s *supervisor) schedule(ctx context.Context, all []store.Function) (time.D
 	return wait, nil
 }
 
-func (s *supervisor) expire(ctx context.Context, all []store.Function) error {
+func (s *supervisor) expire(ctx context.Context, all []functiondb.Function) error {
 	now := s.now()
 	if now.Sub(s.expiredAt) < expireInterval || len(all) == 0 {
 		return nil

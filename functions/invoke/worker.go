@@ -7,7 +7,7 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -30,7 +30,7 @@ type worker struct {
 	woken    chan struct{}
 	stop     context.CancelFunc
 
-	function     store.Function
+	function     functiondb.Function
 	claimedUntil time.Time
 	next         []job     // prepared and not started
 	readAt       time.Time // of next
@@ -40,9 +40,9 @@ type worker struct {
 
 	busy    map[string]bool // IDs of the calls that have started, until their attempts are stored
 	running int
-	ended   chan store.Attempt
-	unsaved []store.Attempt
-	saving  []store.Attempt // nil unless a transaction runs
+	ended   chan functiondb.Attempt
+	unsaved []functiondb.Attempt
+	saving  []functiondb.Attempt // nil unless a transaction runs
 	saved   chan struct{}
 }
 
@@ -50,7 +50,7 @@ type worker struct {
 func (v invoker) newWorker(ctx context.Context, name string) (w *worker, run func()) {
 	w = &worker{
 		invoker: v, name: name, id: uuid.New().String(), woken: make(chan struct{}, 1), mayHaveMore: true,
-		busy: map[string]bool{}, ended: make(chan store.Attempt, federation.MaxFunctionParallel),
+		busy: map[string]bool{}, ended: make(chan functiondb.Attempt, federation.MaxFunctionParallel),
 		saved: make(chan struct{}, 1),
 	}
 	ctx, w.stop = context.WithCancel(ctx)
@@ -108,7 +108,7 @@ func (w *worker) run(ctx context.Context) {
 }
 
 // end records an attempt for the next transaction.
-func (w *worker) end(a store.Attempt) {
+func (w *worker) end(a functiondb.Attempt) {
 	w.running--
 	wasProbing := w.isProbing
 	if a.State != federation.CallWithheld {

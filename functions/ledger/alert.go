@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -131,8 +131,8 @@ func (s snapshot) stateBeforeGate(a federation.Alert, gateTime time.Time, peer f
 
 // rejection reports whether the peer rejected the last shared version of an alert, and returns the reason of the peer.
 // The recorded rejection is sufficient proof, even if the stream does not contain the alert any more.
-func (l ledger) rejection(ctx context.Context, alertID string, peer federation.SiteID, s store.Sharing) (reason string,
-	rejected bool, err error) {
+func (l ledger) rejection(ctx context.Context, alertID string, peer federation.SiteID,
+	s outboxdb.Sharing) (reason string, rejected bool, err error) {
 	if s.Sequence == 0 {
 		return "", false, nil
 	}
@@ -169,7 +169,7 @@ func (l ledger) gateTimes(ctx context.Context, peers []federation.SiteID) (map[f
 // a copy for a single peer, or both. If the gate admits the alert as a copy for this peer, only the copy counts.
 // Otherwise the peer may have received either message under an earlier gate.
 func (l ledger) sharing(ctx context.Context, g federation.Gate, a federation.Alert, peer federation.SiteID) (
-	store.Sharing, error) {
+	outboxdb.Sharing, error) {
 	if g.OwnCopy() && g.Admits(a).Admitted {
 		return l.store.OwnSharing(ctx, a.ID, peer)
 	}
@@ -187,8 +187,8 @@ func neededByOthers(gates federation.Gates, a federation.Alert, peer federation.
 // stateOf returns the state of an alert for a peer, and the reason for this state. The gate must admit the alert, and
 // the peer must not have rejected it. Without proof the state is unknown, because a wrong "stored" would end an
 // investigation too early.
-func (s alertStream) stateOf(ctx context.Context, a federation.Alert, sharing store.Sharing, peer federation.SiteID) (
-	state federation.DeliveryState, reason string, err error) {
+func (s alertStream) stateOf(ctx context.Context, a federation.Alert, sharing outboxdb.Sharing,
+	peer federation.SiteID) (state federation.DeliveryState, reason string, err error) {
 	switch {
 	case sharing.Waiting:
 		return federation.DeliveryQueued, inOutbox, nil

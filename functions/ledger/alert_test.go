@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox/outboxtest"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -27,7 +27,7 @@ const (
 // queue stores an alert and its message in the outbox, and returns its ID.
 func (s site) queue(t *testing.T, id string, severity federation.Severity) string {
 	t.Helper()
-	s.raise(t, id, severity, time.Now(), store.Outgoing{
+	s.raise(t, id, severity, time.Now(), outboxdb.Outgoing{
 		Subject: subject.Alert(severity), MsgID: id, AlertID: id, Payload: fmt.Appendf(nil, `{"origin_alert_id":%q}`, id),
 	})
 	return id

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -29,7 +29,7 @@ const (
 type dayCounts struct {
 	since    time.Time
 	outbound map[federation.SiteID]federation.AlertCounts
-	inbound  map[federation.SiteID]store.ReceivedCount
+	inbound  map[federation.SiteID]deliverydb.ReceivedCount
 }
 
 // countCache holds the last result of [ledger.lastDay].
@@ -107,7 +107,7 @@ func (l ledger) countLastDay(ctx context.Context, s snapshot) (dayCounts, error)
 
 // judge returns how many alerts a gate admits, and why it rejects the others. The alerts in left count as shared,
 // because an earlier gate has admitted them.
-func judge(gate federation.Gate, groups, left []store.SharedGroup, withheld int) federation.AlertCounts {
+func judge(gate federation.Gate, groups, left []deliverydb.SharedGroup, withheld int) federation.AlertCounts {
 	var (
 		c    federation.AlertCounts
 		kept = map[federation.NotShared]int{}
@@ -173,7 +173,7 @@ func (l ledger) countPending(ctx context.Context, s snapshot, peer federation.Si
 		if c := s.alerts.consumers[lane.Consumer]; c != nil && isPending(c) {
 			acknowledged = c.AckFloor.Stream
 		}
-		groups, err := l.store.CountUnacknowledged(ctx, since, store.Acknowledged{
+		groups, err := l.store.CountUnacknowledged(ctx, since, deliverydb.Acknowledged{
 			Severities: lane.Severities, Sequence: acknowledged, Recipients: recipients,
 		})
 		if err != nil {

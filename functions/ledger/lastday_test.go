@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -41,8 +41,8 @@ func TestLastDayCountsEachAlertOnce(t *testing.T) {
 		}()
 		natstest.Eventually(t, want, func() bool { got = day(); return got == want })
 	}
-	queued := func(id string) store.Outgoing {
-		return store.Outgoing{MsgID: id, AlertID: id, Version: 1, Subject: subject.Alert(federation.High), Payload: []byte("{}")}
+	queued := func(id string) outboxdb.Outgoing {
+		return outboxdb.Outgoing{MsgID: id, AlertID: id, Version: 1, Subject: subject.Alert(federation.High), Payload: []byte("{}")}
 	}
 	one := s.raise(t, "one", federation.High, time.Now(), queued("one"))
 	two := s.raise(t, "two", federation.High, time.Now(), queued("two"))
@@ -70,5 +70,5 @@ func publishVersion(t *testing.T, s site, a federation.Alert, version int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.confirm(t, store.Queued{Outgoing: store.Outgoing{AlertID: a.ID, Version: version}}, done.Sequence, time.Now())
+	s.confirm(t, outboxdb.Queued{Outgoing: outboxdb.Outgoing{AlertID: a.ID, Version: version}}, done.Sequence, time.Now())
 }

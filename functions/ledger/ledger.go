@@ -23,6 +23,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -92,7 +94,7 @@ type snapshot struct {
 	// queued counts the alerts in the outbox by subject. queuedAt is the time of the oldest, or nil.
 	queued   map[string]int
 	queuedAt *time.Time
-	routes   store.Routes
+	routes   meshdb.Routes
 	// relayedSeverities are the severities that the peers in routes.To get.
 	relayedSeverities []federation.Severity
 	// down contains the peers whose link is down. A request to them would only wait for its timeout.
@@ -100,7 +102,7 @@ type snapshot struct {
 	// lastHeard contains the last heartbeat of each peer whose link is not healthy.
 	lastHeard map[federation.SiteID]*time.Time
 	// reconciliations are the last results by peer and direction.
-	reconciliations map[store.PeerDirection]federation.Reconciliation
+	reconciliations map[deliverydb.PeerDirection]federation.Reconciliation
 }
 
 // readSnapshot reads the state of the deliveries. earlier may be nil; see [ledger.readStream].
@@ -145,7 +147,7 @@ func (l ledger) readSnapshot(ctx context.Context, earlier *alertStream) (s snaps
 
 // reconciliation returns the last reconciliation with a peer in one direction, if there is one.
 func (s snapshot) reconciliation(peer federation.SiteID, d federation.Direction) (federation.Reconciliation, bool) {
-	r, found := s.reconciliations[store.PeerDirection{Peer: peer, Direction: d}]
+	r, found := s.reconciliations[deliverydb.PeerDirection{Peer: peer, Direction: d}]
 	return r, found
 }
 
@@ -322,7 +324,7 @@ func (l ledger) directOutbound(ctx context.Context, alerts alertStream, peer fed
 	rejected := 0
 	if alerts.rejecting[peer] {
 		var err error
-		rejected, err = l.store.CountPeerRejections(ctx, peer, store.StreamPart{
+		rejected, err = l.store.CountPeerRejections(ctx, peer, deliverydb.StreamPart{
 			Subjects: subjects, First: alerts.state.FirstSeq, Last: alerts.state.LastSeq, Since: alerts.state.FirstTime,
 		})
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -122,7 +123,7 @@ func (s site) state(t *testing.T, id string) string {
 
 // raise stores a local alert and the given outbox messages.
 func (s site) raise(t *testing.T, id string, severity federation.Severity, at time.Time,
-	out ...store.Outgoing) federation.Alert {
+	out ...outboxdb.Outgoing) federation.Alert {
 	t.Helper()
 	a := federation.NewAlert{Title: id, Severity: severity, Source: "test"}.Alert(id, at)
 	if _, _, err := s.store.RaiseAlert(t.Context(), a, out); err != nil {
@@ -132,9 +133,9 @@ func (s site) raise(t *testing.T, id string, severity federation.Severity, at ti
 }
 
 // confirm records that a version of an alert was published.
-func (s site) confirm(t *testing.T, q store.Queued, sequence uint64, at time.Time) {
+func (s site) confirm(t *testing.T, q outboxdb.Queued, sequence uint64, at time.Time) {
 	t.Helper()
-	if _, err := s.store.Published(t.Context(), at, []store.Confirmed{{Queued: q, Sequence: sequence}}); err != nil {
+	if _, err := s.store.Published(t.Context(), at, []outboxdb.Confirmed{{Queued: q, Sequence: sequence}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -487,7 +488,7 @@ func TestDeliveryAddsUpBothConsumersOfPeer(t *testing.T) {
 	}
 	for i, severity := range []federation.Severity{federation.High, federation.Critical} {
 		a := s.raise(t, string(severity), severity, time.Now())
-		published := store.Queued{Outgoing: store.Outgoing{AlertID: a.ID, Version: 1}}
+		published := outboxdb.Queued{Outgoing: outboxdb.Outgoing{AlertID: a.ID, Version: 1}}
 		s.confirm(t, published, uint64(i+1), time.Now())
 	}
 	eventually(t, "before the first delivery", func(t *testing.T) federation.Delivery {

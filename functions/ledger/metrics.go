@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -91,8 +91,8 @@ func (m metrics) setDelivery(d federation.Delivery, now time.Time) {
 }
 
 // setReconciliations sets the gauges of the last reconciliations with the given peers, which must be sorted.
-func (m metrics) setReconciliations(last map[store.PeerDirection]federation.Reconciliation, peers []federation.SiteID,
-	now time.Time) {
+func (m metrics) setReconciliations(last map[deliverydb.PeerDirection]federation.Reconciliation,
+	peers []federation.SiteID, now time.Time) {
 	for of, r := range last {
 		if _, known := slices.BinarySearch(peers, of.Peer); !known {
 			continue

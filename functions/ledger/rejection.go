@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -66,7 +66,7 @@ func (l ledger) recordRejections(ctx context.Context, advisories []advisory) err
 	if err != nil {
 		return unavailable(err)
 	}
-	rs := make([]store.PeerRejection, len(advisories))
+	rs := make([]deliverydb.PeerRejection, len(advisories))
 	for i, a := range advisories {
 		if rs[i], err = newRejection(ctx, alerts, a); err != nil {
 			return err
@@ -77,18 +77,18 @@ func (l ledger) recordRejections(ctx context.Context, advisories []advisory) err
 
 // newRejection returns the rejection that the server reported, with details of the message if the stream still contains
 // it.
-func newRejection(ctx context.Context, alerts jetstream.Stream, a advisory) (store.PeerRejection, error) {
+func newRejection(ctx context.Context, alerts jetstream.Stream, a advisory) (deliverydb.PeerRejection, error) {
 	peer := subject.ConsumerPeer(a.Consumer)
 	if !peer.Valid() {
-		return store.PeerRejection{}, fault.New(fault.Invalid, "the consumer %q belongs to no peer", a.Consumer)
+		return deliverydb.PeerRejection{}, fault.New(fault.Invalid, "the consumer %q belongs to no peer", a.Consumer)
 	}
-	r := store.PeerRejection{Peer: peer, Sequence: a.Sequence, Reason: cleanReason(a.Reason), At: a.At}
+	r := deliverydb.PeerRejection{Peer: peer, Sequence: a.Sequence, Reason: cleanReason(a.Reason), At: a.At}
 	msg, err := alerts.GetMsg(ctx, a.Sequence)
 	switch {
 	case errors.Is(err, jetstream.ErrMsgNotFound):
 		return r, nil
 	case err != nil:
-		return store.PeerRejection{}, unavailable(err)
+		return deliverydb.PeerRejection{}, unavailable(err)
 	case msg.Time.After(a.At): // another message: the stream was created again and its sequences restarted at 1
 		return r, nil
 	}

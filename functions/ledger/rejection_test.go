@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -26,7 +26,7 @@ func reject(t *testing.T, m jetstream.Msg, reason string) {
 }
 
 // rejections returns the recorded rejections of a message.
-func (s site) rejections(t *testing.T, alertID string, sequence uint64) []store.PeerRejection {
+func (s site) rejections(t *testing.T, alertID string, sequence uint64) []deliverydb.PeerRejection {
 	t.Helper()
 	rs, err := s.store.PeerRejections(t.Context(), alertID, sequence)
 	if err != nil {
@@ -64,7 +64,7 @@ func TestRejectedAlertsAreRecordedAndNotCountedAsStored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	equal(t, "rejection with an alert ID", rs[0], store.PeerRejection{
+	equal(t, "rejection with an alert ID", rs[0], deliverydb.PeerRejection{
 		Peer: peer, Sequence: 1, PublishedAt: meta.Timestamp.UTC().Truncate(time.Microsecond),
 		Subject: subject.Alert(federation.High), AlertID: "one", Reason: "it is bad", At: rs[0].At,
 	})
@@ -95,12 +95,12 @@ func TestRejectionOfDeletedAlertIsRecordedWithoutAlertID(t *testing.T) {
 	}
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, sequence := range []uint64{1, 2} {
-		var rs []store.PeerRejection
+		var rs []deliverydb.PeerRejection
 		natstest.Eventually(t, "the rejection is recorded", func() bool {
 			rs = s.rejections(t, "", sequence)
 			return len(rs) > 0
 		})
-		equal(t, "rejections", rs, []store.PeerRejection{{Peer: peer, Sequence: sequence, Reason: "it is bad", At: at}})
+		equal(t, "rejections", rs, []deliverydb.PeerRejection{{Peer: peer, Sequence: sequence, Reason: "it is bad", At: at}})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -115,7 +115,7 @@ func (l ledger) relayedState(ctx context.Context, a federation.Alert, gate feder
 	return state, reason, nil
 }
 
-func judgeRelayed(a federation.Alert, s store.Sharing, inStream bool, primary, peer federation.SiteID, r reception,
+func judgeRelayed(a federation.Alert, s outboxdb.Sharing, inStream bool, primary, peer federation.SiteID, r reception,
 	last federation.Reconciliation) (state federation.DeliveryState, reason string) {
 	switch {
 	case r.Version >= a.Version && r.Refused:

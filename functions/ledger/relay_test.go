@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/reconcile"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -40,7 +42,7 @@ func newRelayedSite(t *testing.T, s *server.Server, now func() time.Time) site {
 			t.Fatal(err)
 		}
 	}
-	if err := st.StartRelaying(t.Context(), store.RelayedPeer{Peer: peer, Since: now()}); err != nil {
+	if err := st.StartRelaying(t.Context(), meshdb.RelayedPeer{Peer: peer, Since: now()}); err != nil {
 		t.Fatal(err)
 	}
 	id := natstest.Identity(own)
@@ -129,7 +131,7 @@ func (s site) publishAt(t *testing.T, a federation.Alert, at time.Time) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.confirm(t, store.Queued{Outgoing: store.Outgoing{AlertID: a.ID, Version: a.Version}}, published.Sequence, at)
+	s.confirm(t, outboxdb.Queued{Outgoing: outboxdb.Outgoing{AlertID: a.ID, Version: a.Version}}, published.Sequence, at)
 }
 
 func TestReconciliationProvesRelayedDeliveryWhilePeerIsOffline(t *testing.T) {
@@ -193,13 +195,13 @@ func TestRelayedAlertIsConfirmedByPeer(t *testing.T) {
 	}
 	await("stored at the peer", "a", "stored: confirmed by site-b")
 	updated, err := s.store.UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Status: federation.Triaged}, time.Now(),
-		func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil })
+		func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
 	await("older version at the peer", "a", forwarding)
-	if err := peerStore.SaveRejectedAlerts(t.Context(), store.RejectedAlert{
-		OriginSite: own, OriginID: a.ID, Version: updated.Version, Rule: store.RuleDeadLetter, Reason: "not wanted",
+	if err := peerStore.SaveRejectedAlerts(t.Context(), deliverydb.RejectedAlert{
+		OriginSite: own, OriginID: a.ID, Version: updated.Version, Rule: deliverydb.RuleDeadLetter, Reason: "not wanted",
 		RaisedAt: a.CreatedAt, At: time.Now(),
 	}); err != nil {
 		t.Fatal(err)

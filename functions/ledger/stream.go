@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -81,7 +81,7 @@ func (s alertStream) lanes(peer federation.SiteID) (found []*jetstream.ConsumerI
 
 // holds reports whether the stream still contains the published version of an alert. The stream can contain older
 // messages but not this version, because the function backlog deletes by severity.
-func (s alertStream) holds(ctx context.Context, sharing store.Sharing) (bool, error) {
+func (s alertStream) holds(ctx context.Context, sharing outboxdb.Sharing) (bool, error) {
 	if !sharing.In(s.created, s.state.FirstSeq, s.state.LastSeq) {
 		return false, nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -115,7 +115,7 @@ func intervalFor(n int) time.Duration {
 
 // candidates returns the links for which an echo may be due. If pause is longer than the interval, it includes the
 // links without alerts only once per pause, so that a site in a large mesh does not read all links every second.
-func (p prober) candidates(ctx context.Context, routes store.Routes, pause time.Duration) ([]federation.Link, error) {
+func (p prober) candidates(ctx context.Context, routes meshdb.Routes, pause time.Duration) ([]federation.Link, error) {
 	now := p.now()
 	if pause <= interval || now.Sub(time.UnixMilli(p.lastFullRound.Load())).Abs() >= pause-interval/2 {
 		p.lastFullRound.Store(now.UnixMilli())
@@ -127,7 +127,7 @@ func (p prober) candidates(ctx context.Context, routes store.Routes, pause time.
 }
 
 // isRelayed reports whether the link to a peer carries no alerts in either direction.
-func isRelayed(routes store.Routes, peer federation.SiteID) bool {
+func isRelayed(routes meshdb.Routes, peer federation.SiteID) bool {
 	route, found := routes.To[peer]
 	return found && !route.Direct && routes.From[peer]
 }

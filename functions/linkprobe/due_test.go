@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,12 +29,12 @@ func secondaryOfLargeMesh(t *testing.T, now func() time.Time) prober {
 		t.Fatal(err)
 	}
 	for i := range 50 {
-		routes.To[storetest.NumberedSite(i)], routes.From[storetest.NumberedSite(i)] = store.RelayedPeer{}, true
+		routes.To[storetest.NumberedSite(i)], routes.From[storetest.NumberedSite(i)] = meshdb.RelayedPeer{}, true
 	}
 	return prober{
 		relayedInterval: time.Minute, store: st.MeshTables, bus: bus, now: now, lastFullRound: new(atomic.Int64),
 		log: slog.New(slog.DiscardHandler), buffer: &buffer{},
-		routes: func(context.Context, federation.Identity) (store.Routes, error) { return routes, nil },
+		routes: func(context.Context, federation.Identity) (meshdb.Routes, error) { return routes, nil },
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -131,7 +131,7 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 }
 
 // publishChanges logs changed links, and lets alertrelay publish their events.
-func (p prober) publishChanges(ctx context.Context, changes []store.Change) error {
+func (p prober) publishChanges(ctx context.Context, changes []meshdb.Change) error {
 	for _, c := range changes {
 		p.log.WarnContext(ctx, "link status changed", "id", c.ID, "from", c.From, "to", c.To, "cause", c.Cause)
 	}
@@ -141,11 +141,11 @@ func (p prober) publishChanges(ctx context.Context, changes []store.Change) erro
 // informPeers asks for a heartbeat after echoes have changed links. A hub reports to all sites. A site at a hub informs
 // only the other end of each link. Any other site informs all peers, whose servers may not have noticed the change.
 // Lost echoes between secondaries in relay mode can wait for the next regular heartbeat.
-func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
+func (p prober) informPeers(ctx context.Context, changes []meshdb.Change) error {
 	own := p.bus.Site().ID
 	routes, err := p.routes(ctx, p.bus.Site())
 	const down = string(federation.Down)
-	changed := map[string]store.Change{}
+	changed := map[string]meshdb.Change{}
 	for _, c := range changes {
 		changed[c.ID] = c
 	}

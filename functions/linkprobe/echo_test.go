@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -16,10 +16,10 @@ func TestLostEchoesInRelayModeCauseNoExtraHeartbeat(t *testing.T) {
 	const own, relayed, oneWay, primary federation.SiteID = "site-b", "site-c", "site-d", "site-a"
 	p := prober{
 		bus: natstest.Bus(t, natstest.Start(t, own), own, "linkprobe"),
-		routes: func(context.Context, federation.Identity) (store.Routes, error) {
-			return store.Routes{
+		routes: func(context.Context, federation.Identity) (meshdb.Routes, error) {
+			return meshdb.Routes{
 				Sites: []federation.Site{{ID: own, Local: true}, {ID: primary}, {ID: relayed}, {ID: oneWay}},
-				To:    map[federation.SiteID]store.RelayedPeer{relayed: {}, oneWay: {}},
+				To:    map[federation.SiteID]meshdb.RelayedPeer{relayed: {}, oneWay: {}},
 				From:  map[federation.SiteID]bool{relayed: true},
 			}, nil
 		},
@@ -41,7 +41,7 @@ func TestLostEchoesInRelayModeCauseNoExtraHeartbeat(t *testing.T) {
 			t.Fatal(err)
 		}
 		change := federation.Transition{ID: federation.LinkID(own, c.peer), From: string(c.from), To: string(c.to)}
-		if err := p.informPeers(t.Context(), []store.Change{{Transition: change}}); err != nil {
+		if err := p.informPeers(t.Context(), []meshdb.Change{{Transition: change}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := p.bus.Conn().Flush(); err != nil {

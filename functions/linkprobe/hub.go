@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -35,7 +35,7 @@ type star struct {
 }
 
 // hubOf returns the hub of this site if it watches its sites for each other, or "".
-func hubOf(routes store.Routes) federation.SiteID {
+func hubOf(routes meshdb.Routes) federation.SiteID {
 	own := slices.IndexFunc(routes.Sites, func(s federation.Site) bool { return s.Local })
 	for _, s := range routes.Sites {
 		if own >= 0 && !s.Local && s.ID == routes.Sites[own].Hub {
@@ -46,7 +46,7 @@ func hubOf(routes store.Routes) federation.SiteID {
 }
 
 // starOf returns the place of this site. links must contain the link to its hub.
-func (p prober) starOf(routes store.Routes, links []federation.Link) star {
+func (p prober) starOf(routes meshdb.Routes, links []federation.Link) star {
 	s := star{hub: hubOf(routes), behind: map[federation.SiteID]bool{}, hubs: map[federation.SiteID]bool{}}
 	own := p.bus.Site().ID
 	for _, site := range routes.Sites {

@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/linkprobe"
 	conf "github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -235,7 +236,7 @@ func TestLinkWithoutAlertsIsProbedLessOften(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, p := range []store.RelayedPeer{
+	for _, p := range []meshdb.RelayedPeer{
 		{Peer: relayed, Since: time.Now()}, {Peer: oneWay, Since: time.Now(), Direct: true},
 	} {
 		if err := st.StartRelaying(t.Context(), p); err != nil {

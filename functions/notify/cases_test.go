@@ -6,7 +6,8 @@ import (
 	"testing"
 	"uuid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -19,21 +20,21 @@ func TestOfferAndAssignedTaskNotifyTargetsThatAskForThem(t *testing.T) {
 	s.start(t)
 	s.awaitConsumer(t)
 	id := uuid.NewV7().String()
-	write := func(entries ...store.NewEntry) {
+	write := func(entries ...logdb.NewEntry) {
 		t.Helper()
-		if _, err := s.store.WriteCase(t.Context(), "site-a", store.CaseRequest{Case: id}, s.now(),
-			func(*federation.Case, []federation.Alert) ([]store.NewEntry, error) { return entries, nil }); err != nil {
+		if _, err := s.store.WriteCase(t.Context(), "site-a", casedb.CaseRequest{Case: id}, s.now(),
+			func(*federation.Case, []federation.Alert) ([]logdb.NewEntry, error) { return entries, nil }); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.bus.Wake("alertrelay"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	write(store.NewEntry{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPAmber,
+	write(logdb.NewEntry{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPAmber,
 		Body: federation.OpenedBody{Title: "Beacons", Severity: federation.High}},
-		store.NewEntry{Kind: federation.EntryTask,
+		logdb.NewEntry{Kind: federation.EntryTask,
 			Body: federation.TaskBody{Task: uuid.New().String(), Text: "examine the image", Person: "ana"}})
-	write(store.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
+	write(logdb.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
 		To: "site-b", Assessment: "infected", LastAction: "isolated", NextStep: "clean", Blockers: "none"}})
 	natstest.Eventually(t, "both targets are notified", func() bool {
 		return len(offers.texts()) > 0 && len(tasks.texts()) > 0

@@ -8,7 +8,10 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
+	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -40,15 +43,15 @@ func TestWaitingNotificationOmitsContentThatHasBecomeRestricted(t *testing.T) {
 		return i
 	}
 	for _, value := range []string{"secret-indicator.example", "secret-alert.example", "open.example"} {
-		check(nil, s.store.StoreSightings(t.Context(), "site-a", []store.SearchedIndicator{{
+		check(nil, s.store.StoreSightings(t.Context(), "site-a", []indicatordb.SearchedIndicator{{
 			Indicator: indicator(value, federation.TLPAmber),
 			Found:     federation.Sighting{Site: "site-a", State: federation.SearchComplete, Alerts: 1},
 		}}, s.now()))
 	}
 	id := uuid.NewV7().String()
-	check(s.store.WriteCase(t.Context(), "site-a", store.CaseRequest{Case: id}, s.now(),
-		func(*federation.Case, []federation.Alert) ([]store.NewEntry, error) {
-			return []store.NewEntry{
+	check(s.store.WriteCase(t.Context(), "site-a", casedb.CaseRequest{Case: id}, s.now(),
+		func(*federation.Case, []federation.Alert) ([]logdb.NewEntry, error) {
+			return []logdb.NewEntry{
 				{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPRed,
 					Body: federation.OpenedBody{Title: "secret case", Severity: federation.High}},
 				{Kind: federation.EntryTask, TLP: federation.TLPRed,
@@ -62,7 +65,7 @@ func TestWaitingNotificationOmitsContentThatHasBecomeRestricted(t *testing.T) {
 	}
 	first.Conn().Close()
 
-	noMessages := func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }
+	noMessages := func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }
 	for title, patch := range map[string]federation.AlertPatch{
 		"secret-alert.example": {TLP: federation.TLPRed}, "secret-retracted": {Retraction: "wrong"},
 	} {

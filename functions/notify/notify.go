@@ -30,6 +30,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -278,7 +279,7 @@ func (n notify) wanted(ctx context.Context, rule *target.AlertRule,
 	for i, a := range alerts {
 		ids[i] = a.ID
 	}
-	ids, err = n.store.MatchingIDs(ctx, store.Selection{Query: terms, Own: n.bus.Site().ID}, ids)
+	ids, err = n.store.MatchingIDs(ctx, querydb.Selection{Query: terms, Own: n.bus.Site().ID}, ids)
 	slices.Sort(ids)
 	return slices.DeleteFunc(alerts, func(a federation.Alert) bool {
 		_, matches := slices.BinarySearch(ids, a.ID)

@@ -22,6 +22,11 @@ import (
 	"github.com/auroramesh/auroramesh/functions/alertrelay"
 	"github.com/auroramesh/auroramesh/functions/notify"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -164,11 +169,11 @@ func (s *site) start(t testing.TB) *function.Bus {
 // raise stores alerts in one transaction, with their event.
 func (s *site) raise(t testing.TB, severity federation.Severity, titles ...string) {
 	t.Helper()
-	records := make([]store.NewRecord, len(titles))
+	records := make([]intake.NewRecord, len(titles))
 	for i, title := range titles {
 		n := federation.NewAlert{Title: title, Severity: severity, Source: "edr", AffectedAssets: []string{title}}
-		records[i] = store.NewRecord{Record: federation.Record{Alert: n.Alert("id-"+title, s.now())},
-			Share: func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil }}
+		records[i] = intake.NewRecord{Record: federation.Record{Alert: n.Alert("id-"+title, s.now())},
+			Share: func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }}
 	}
 	if _, err := s.store.RaiseAlerts(t.Context(), "site-a", federation.Gate{}, records); err != nil {
 		t.Fatal(err)
@@ -256,7 +261,7 @@ func TestRepeatedMessageHasSameIDAndBody(t *testing.T) {
 		return err == nil && targets[0].Sent == 1
 	})
 	s.raise(t, federation.High, "two")
-	limits := store.NotificationLimits{Before: s.now().Add(time.Hour), Most: 100, First: 100}
+	limits := notifydb.NotificationLimits{Before: s.now().Add(time.Hour), Most: 100, First: 100}
 	var again [2]federation.NotificationMessage
 	natstest.Eventually(t, "the next notification or its delivery", func() bool { return len(r.messages()) == 2 })
 	for i := range again {
@@ -308,8 +313,8 @@ func TestAlertWithoutOwnerIsReportedOnce(t *testing.T) {
 	s := newSite(t, `{chat: {kind: json, url: "URL", secret_file: key, group_for: 1s, unowned: {after: 15m}, silent_sources: {edr: 1h, wazuh: 1h}}}`, r)
 	s.raise(t, federation.Critical, "forgotten", "owned", "closed")
 	s.raise(t, federation.High, "less-severe")
-	own := func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
+	own := func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
 	}
 	if _, err := s.store.AppendEntry(t.Context(), "site-a", "id-owned", s.now(), own); err != nil {
 		t.Fatal(err)
@@ -342,8 +347,8 @@ func TestRisenSeverityIsReportedOnce(t *testing.T) {
 	s.passed.Add(int64(time.Hour))
 	change := func(id string, patch federation.AlertPatch) {
 		t.Helper()
-		if _, err := s.store.UpdateAlert(t.Context(), "site-a", id, patch, s.now(), func(_, after federation.Alert) ([]store.Outgoing, error) {
-			return []store.Outgoing{store.EventMessage("site-a", federation.Event{Kind: federation.AlertUpdated, At: s.now(), Alert: &after}, id)}, nil
+		if _, err := s.store.UpdateAlert(t.Context(), "site-a", id, patch, s.now(), func(_, after federation.Alert) ([]outboxdb.Outgoing, error) {
+			return []outboxdb.Outgoing{outboxdb.EventMessage("site-a", federation.Event{Kind: federation.AlertUpdated, At: s.now(), Alert: &after}, id)}, nil
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -439,7 +444,7 @@ func TestSightingInRedAlertNotifiesWithoutItsValue(t *testing.T) {
 	s.start(t)
 	s.awaitConsumer(t)
 	for value, label := range map[string]federation.TLP{"open.example": "", "secret.example": federation.TLPRed} {
-		if err := s.store.StoreSightings(t.Context(), "site-a", []store.SearchedIndicator{{
+		if err := s.store.StoreSightings(t.Context(), "site-a", []indicatordb.SearchedIndicator{{
 			Indicator: federation.Indicator{Site: "site-a", Type: "domain", Value: value, TLP: federation.TLPAmber},
 			Found:     federation.Sighting{Site: "site-a", State: federation.SearchComplete, Alerts: 1}, Strictest: label,
 		}}, s.now()); err != nil {

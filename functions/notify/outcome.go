@@ -6,7 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -25,7 +25,7 @@ const (
 // conclude updates the state of a target after an attempt with the given result, and returns what happens to the
 // message.
 func conclude(t *target.Target, s *federation.NotificationTarget, m federation.NotificationMessage, result error,
-	now time.Time) store.NotificationOutcome {
+	now time.Time) notifydb.NotificationOutcome {
 	if result == nil {
 		startPause(t, s, now)
 		s.Sent += m.Count
@@ -34,7 +34,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 		if regroup || !m.OthersRejected {
 			s.FailingSince, s.Error = nil, ""
 		}
-		return store.NotificationOutcome{Done: true, Regroup: regroup}
+		return notifydb.NotificationOutcome{Done: true, Regroup: regroup}
 	}
 	if s.FailingSince == nil {
 		s.FailingSince = &now
@@ -42,9 +42,9 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	s.Attempts++
 	s.Error, s.NextAt = result.Error(), now
 	until := now.Add(backoff.Delay(m.Rejections, minRetry, maxHold))
-	hold := store.NotificationOutcome{HoldUntil: until, AcceptedBy: m.AcceptedBy}
+	hold := notifydb.NotificationOutcome{HoldUntil: until, AcceptedBy: m.AcceptedBy}
 
-	var outcome store.NotificationOutcome
+	var outcome notifydb.NotificationOutcome
 	var partial *target.RecipientError
 	failure := &target.SendError{}
 	switch {
@@ -57,7 +57,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	case errors.As(result, &failure) && failure.Rejected:
 		s.NextAt = now.Add(failure.RetryAfter)
 		if m.Count > 1 && len(m.First) != 1 { // one notification can stand for many
-			return store.NotificationOutcome{Split: true}
+			return notifydb.NotificationOutcome{Split: true}
 		}
 		outcome = hold
 	default:
@@ -68,7 +68,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	}
 	s.Dropped += m.Count
 	s.LastDroppedAt, s.Attempts = &now, 0
-	return store.NotificationOutcome{Done: true}
+	return notifydb.NotificationOutcome{Done: true}
 }
 
 // startPause updates the state of a target that has accepted a message.

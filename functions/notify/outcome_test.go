@@ -8,14 +8,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 func TestResultOfAttemptDecidesAboutMessageAndTarget(t *testing.T) {
 	type (
 		message = federation.NotificationMessage
-		outcome = store.NotificationOutcome
+		outcome = notifydb.NotificationOutcome
 		want    struct {
 			Outcome       outcome
 			Sent, Dropped int

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -25,10 +25,10 @@ func TestAlertThatIsAssignedToAnotherPersonIsReportedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := access.WithChangeRecord(t.Context(), access.NewChangeRecord(access.Entry{Kind: access.KindLocal, Name: "bo"}))
-	write := func(id string, n store.NewEntry) {
+	write := func(id string, n logdb.NewEntry) {
 		t.Helper()
 		if _, err := s.store.AppendEntry(ctx, "site-a", id, s.now(),
-			func([]federation.Entry) (store.NewEntry, error) { return n, nil }); err != nil {
+			func([]federation.Entry) (logdb.NewEntry, error) { return n, nil }); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.bus.Wake("alertrelay"); err != nil {
@@ -37,12 +37,12 @@ func TestAlertThatIsAssignedToAnotherPersonIsReportedOnce(t *testing.T) {
 	}
 	assign := func(id, to string, thisSiteOnly bool) {
 		t.Helper()
-		write(id, store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: to}, ThisSiteOnly: thisSiteOnly})
+		write(id, logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: to}, ThisSiteOnly: thisSiteOnly})
 	}
 	assign("id-own", "bo", false)
 	assign("id-given", "ana", false)
 	natstest.Eventually(t, "the target is notified", func() bool { return len(r.texts()) > 0 })
-	write("id-given", store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "thanks"}})
+	write("id-given", logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "thanks"}})
 	assign("id-internal", "zoe", true)
 	assign("id-red", "zoe", false)
 	natstest.Eventually(t, "the target is notified again", func() bool { return len(r.texts()) >= 3 })

@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -136,7 +136,7 @@ func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Tar
 		return round{}, err
 	}
 	terms = slices.Concat(query.OfSensors(rule.MinSeverity, rule.Sources, rule.Origins), state, terms)
-	rules, isComplete, err := n.store.TallyRules(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
+	rules, isComplete, err := n.store.TallyRules(ctx, querydb.Selection{Query: terms, Own: own, Time: searchTime})
 	if err != nil {
 		return round{}, err
 	}

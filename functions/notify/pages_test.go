@@ -14,7 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -54,8 +54,8 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 			t.Fatal(title, err)
 		}
 	}
-	if _, err := st.AppendEntry(ctx, "site-a", "owned", now, func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "on-call"}}, nil
+	if _, err := st.AppendEntry(ctx, "site-a", "owned", now, func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "on-call"}}, nil
 	}); err != nil {
 		t.Fatal(err)
 	}

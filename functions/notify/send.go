@@ -9,7 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -72,7 +72,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 	id := uuid.NewV7()
 	now := n.now()
 	most, shown := t.Limits()
-	next, state, err := n.store.NextNotifications(ctx, t.Name, "msg_"+id.String(), now, store.NotificationLimits{
+	next, state, err := n.store.NextNotifications(ctx, t.Name, "msg_"+id.String(), now, notifydb.NotificationLimits{
 		Before: now.Add(-time.Duration(t.GroupFor)), Most: most, First: shown, Lease: t.Timeout() + leaseMargin,
 		Urgent: 2 * federation.Critical.Rank(),
 	})
@@ -98,7 +98,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 	after := state
 	now = n.now() // once: if the clock jumped between two readings, the pause would outlast its correction
 	if err := n.store.FinishAttempt(ctx, t.Name, next.ID, now,
-		func(s *federation.NotificationTarget) store.NotificationOutcome {
+		func(s *federation.NotificationTarget) notifydb.NotificationOutcome {
 			state = *s
 			outcome := conclude(t, s, next, sent, now)
 			after, outcome.Site = *s, n.bus.Site().ID

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -25,8 +26,8 @@ func (s *site) raiseStorm(t *testing.T, n int) {
 		}.Received(fmt.Sprint("noise-", i), s.now())
 	}
 	for some := range slices.Chunk(alerts, 1000) {
-		if _, err := s.store.ReceiveAlerts(t.Context(), some, func([]store.ReceivedAlert) []store.Outgoing {
-			return store.StoredMessages("site-a", s.now(), some)
+		if _, err := s.store.ReceiveAlerts(t.Context(), some, func([]intake.ReceivedAlert) []outboxdb.Outgoing {
+			return outboxdb.StoredMessages("site-a", s.now(), some)
 		}); err != nil {
 			t.Fatal(err)
 		}

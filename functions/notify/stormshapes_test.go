@@ -13,6 +13,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -72,7 +75,7 @@ func (s *stormSite) showsUnrelatedAlerts(when string) {
 	s.open, err = s.alertPages(s.t.Context(), &target.File{}, to, s.open)
 	s.check(err)
 	s.check(s.st.RecordStorms(s.t.Context(), "site-a", s.now()))
-	queue, err := s.st.FoldAlerts(s.t.Context(), store.Selection{Query: terms, Own: "site-a", Time: time.Minute},
+	queue, err := s.st.FoldAlerts(s.t.Context(), querydb.Selection{Query: terms, Own: "site-a", Time: time.Minute},
 		federation.Cursor{}, 10) // the rows of the wall
 	s.check(err)
 	for _, title := range unrelated {
@@ -126,15 +129,15 @@ func TestStormOfAnyShapeHidesNoOtherAlertAndHasFewPages(t *testing.T) {
 
 			now = now.Add(time.Hour)
 			take := func(ids []string) {
-				_, err := s.st.AppendEntries(ctx, "site-a", ids, now, func(federation.Alert, []federation.Entry) (store.NewEntry, bool) {
-					return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "on-call"}}, true
+				_, err := s.st.AppendEntries(ctx, "site-a", ids, now, func(federation.Alert, []federation.Entry) (logdb.NewEntry, bool) {
+					return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "on-call"}}, true
 				})
 				s.check(err)
 			}
 			take(ids[:100])
 			s.showsUnrelatedAlerts("partly taken")
 			for i, status := range []federation.AlertStatus{federation.Triaged, federation.Resolved} {
-				_, err = s.st.UpdateAlerts(ctx, store.AlertChanges{
+				_, err = s.st.UpdateAlerts(ctx, intake.AlertChanges{
 					Own: "site-a", IDs: ids[100*(i+1):][:100], Patch: federation.AlertPatch{Status: status}, At: now,
 				})
 				s.check(err)

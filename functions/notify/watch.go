@@ -8,7 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -88,7 +88,8 @@ func (n notify) watchBehindStorm(ctx context.Context, file *target.File, t *targ
 	if err != nil {
 		return err
 	}
-	page, err := n.store.FoldAlerts(ctx, store.Selection{Query: terms, Own: n.bus.Site().ID}, federation.Cursor{}, q.Limit)
+	of := querydb.Selection{Query: terms, Own: n.bus.Site().ID}
+	page, err := n.store.FoldAlerts(ctx, of, federation.Cursor{}, q.Limit)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -39,7 +39,7 @@ func (s primaryState) permitsRelay(hasRelay bool) bool {
 }
 
 // measurePrimary returns the state of the primary. It sends requests only while the link to the primary is down.
-func (a admitter) measurePrimary(ctx context.Context, routes store.Routes) (primaryState, error) {
+func (a admitter) measurePrimary(ctx context.Context, routes meshdb.Routes) (primaryState, error) {
 	if routes.Primary == "" {
 		return primaryUp, nil
 	}
@@ -56,7 +56,7 @@ func (a admitter) measurePrimary(ctx context.Context, routes store.Routes) (prim
 // reachesOnlyPeers reports whether the server of a relayed peer answers while that of the primary is disconnected. The
 // stored links cannot show this: they go down and recover one after another, also if all depend on one connection. A
 // request that fails proves nothing, so the result is then false.
-func (a admitter) reachesOnlyPeers(ctx context.Context, routes store.Routes) bool {
+func (a admitter) reachesOnlyPeers(ctx context.Context, routes meshdb.Routes) bool {
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	for peer := range routes.To { // in random order, so that a silent peer does not block every test

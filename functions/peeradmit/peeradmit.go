@@ -23,6 +23,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/natsreload"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -190,7 +191,7 @@ type route struct {
 // peerState contains the route that a peer should have, and the recorded state of its current route.
 type peerState struct {
 	route
-	relay        store.RelayedPeer // the recorded relay state, if hasRelay
+	relay        meshdb.RelayedPeer // the recorded relay state, if hasRelay
 	hasRelay     bool
 	wasForwarded bool // the database records that this site forwards alerts to the peer
 	hasConsumers bool

@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/backlog"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -69,7 +70,7 @@ func (a admitter) startRelay(ctx context.Context, peer federation.SiteID, r rout
 		return false, err
 	}
 	last := alerts.CachedInfo().State.LastSeq
-	relay := store.RelayedPeer{Peer: peer, Since: a.now(), Sequence: last, Direct: last > 0}
+	relay := meshdb.RelayedPeer{Peer: peer, Since: a.now(), Sequence: last, Direct: last > 0}
 	if relay.Direct {
 		if err := a.ensureConsumers(ctx, peer, r, existing, position{}); err != nil {
 			return false, err
@@ -79,7 +80,7 @@ func (a admitter) startRelay(ctx context.Context, peer federation.SiteID, r rout
 }
 
 // finishRelay deletes the consumers of a peer once it has pulled all alerts up to the recorded end of the stream.
-func (a admitter) finishRelay(ctx context.Context, relay store.RelayedPeer, r route,
+func (a admitter) finishRelay(ctx context.Context, relay meshdb.RelayedPeer, r route,
 	existing consumers) (finished bool, err error) {
 	if err := a.ensureConsumers(ctx, relay.Peer, r, existing, position{}); err != nil {
 		return false, err
@@ -100,7 +101,7 @@ func (a admitter) finishRelay(ctx context.Context, relay store.RelayedPeer, r ro
 }
 
 // endRelay returns a peer to direct mode: it creates the consumers of the peer and deletes its relay record.
-func (a admitter) endRelay(ctx context.Context, relay store.RelayedPeer, r route, existing consumers) error {
+func (a admitter) endRelay(ctx context.Context, relay meshdb.RelayedPeer, r route, existing consumers) error {
 	from, err := a.resumePosition(ctx, relay)
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (a admitter) endRelay(ctx context.Context, relay store.RelayedPeer, r route
 
 // resumePosition returns the position up to which a relayed peer certainly has all alerts: the time of the last
 // reconciliation that found nothing missing or, if there was none, the position at which the relay started.
-func (a admitter) resumePosition(ctx context.Context, relay store.RelayedPeer) (position, error) {
+func (a admitter) resumePosition(ctx context.Context, relay meshdb.RelayedPeer) (position, error) {
 	alerts, err := a.bus.JetStream().Stream(ctx, subject.AlertStream(a.bus.Site().ID))
 	if err != nil {
 		return position{}, err
@@ -126,7 +127,7 @@ func (a admitter) resumePosition(ctx context.Context, relay store.RelayedPeer) (
 	if err != nil {
 		return position{}, err
 	}
-	last, exists := reconciliations[store.PeerDirection{Peer: relay.Peer, Direction: federation.Outbound}]
+	last, exists := reconciliations[deliverydb.PeerDirection{Peer: relay.Peer, Direction: federation.Outbound}]
 	if exists && last.Lost+last.Pending == 0 {
 		complete := last.At // by the clock of this site, whereas Until is by the clock of the peer
 		if last.Until.Before(complete) {

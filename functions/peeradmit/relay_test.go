@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -21,7 +21,7 @@ import (
 
 // startRelay runs peeradmit at a secondary whose primary forwards its alerts to the peer, and returns the first
 // recorded state of the peer.
-func startRelay(t *testing.T, connected *function.Bus) (relay store.RelayedPeer) {
+func startRelay(t *testing.T, connected *function.Bus) (relay meshdb.RelayedPeer) {
 	t.Helper()
 	id := connected.Site()
 	id.Tier, id.Exchange = federation.Secondary, federation.ExchangeHub
@@ -96,7 +96,7 @@ func TestPeerGetsAlertsIfStreamWentBackDuringRelayMode(t *testing.T) {
 	bus, st := natstest.Bus(t, natstest.Start(t, own), own, "peeradmit"), storetest.Open(t)
 	publish(t, bus.JetStream(), federation.High)
 	storetest.AddPeer(t, st, own, peer, time.Now())
-	if err := st.StartRelaying(t.Context(), store.RelayedPeer{Peer: peer, Since: time.Now(), Sequence: 50}); err != nil {
+	if err := st.StartRelaying(t.Context(), meshdb.RelayedPeer{Peer: peer, Since: time.Now(), Sequence: 50}); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Run(t, bus, peeradmit.New(federation.Gate{MinSeverity: federation.High}, 0, stream.Limits{}, st, bus, time.Now))

@@ -17,7 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -303,7 +303,7 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 
 // changes returns the number of the policy before the one in force, and the differences between both. If this site does
 // not have the earlier one, it returns 0 and all rules.
-func (p policy) changes(ctx context.Context, inForce store.Policy) (int64, []federation.PolicyChange, error) {
+func (p policy) changes(ctx context.Context, inForce policydb.Policy) (int64, []federation.PolicyChange, error) {
 	entries, err := p.store.EntriesAbout(ctx, federation.AboutPolicies(inForce.Publisher))
 	if err != nil {
 		return 0, nil, err

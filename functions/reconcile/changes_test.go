@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
 	"github.com/auroramesh/auroramesh/internal/mesh/authority"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -31,7 +31,7 @@ func TestPeerGetsOldClosedAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.
 		signed, err := roster.Content{
 			Primary: "site-c", Sites: map[string]authority.Enrolee{string(peer): {EnrolledAt: now.Add(-enrolled)}},
 		}.Sign(a)
-		row := store.Roster{ID: signed.ID, Number: 1, Signed: signed.Signed.Encode()}
+		row := meshdb.Roster{ID: signed.ID, Number: 1, Signed: signed.Signed.Encode()}
 		if err := errors.Join(err, a.Close(), st.ReplaceRoster(t.Context(), "", row, now)); err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -27,9 +27,9 @@ const (
 )
 
 // signedFor returns the query for the messages that the asking peer may get.
-func (r reconciler) signedFor(ctx context.Context, q lostsite.Query) (store.SignedQuery, error) {
+func (r reconciler) signedFor(ctx context.Context, q lostsite.Query) (audiencedb.SignedQuery, error) {
 	to, err := r.askingReceiver(ctx)
-	return store.SignedQuery{
+	return audiencedb.SignedQuery{
 		Own: r.bus.Site().ID, Origin: q.Origin, Peer: to.peer,
 		OnlyRetractions: q.OnlyRetractions || to.gate.IsForOlderPeer(),
 	}, err

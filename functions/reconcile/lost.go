@@ -14,7 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -203,7 +203,7 @@ func callHolder[Res any](ctx context.Context, r reconciler, holder federation.Si
 // Retractions count also if this site has never had their alert.
 func (r reconciler) digestLost(ctx context.Context, q lostsite.Query) (federation.Digests, map[string]int, error) {
 	own, digests, retracted := r.bus.Site().ID, federation.Digests{}, map[string]int{}
-	selected := store.SignedQuery{Own: own, Origin: q.Origin, Peer: own, OnlyRetractions: true}
+	selected := audiencedb.SignedQuery{Own: own, Origin: q.Origin, Peer: own, OnlyRetractions: true}
 	err := r.store.EachSigned(ctx, selected, q.Span, func(h federation.Held) bool {
 		digests.Add(h)
 		retracted[h.ID] = h.Version

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -30,7 +30,7 @@ func (r reconciler) needsOpen(ctx context.Context, o origin, answer ask.DigestAn
 		return last.At.IsZero() || o.joinedAt.After(r.backfillStart()), err
 	}
 	gates, err := r.store.PeerGates(ctx)
-	hasNewGate := slices.ContainsFunc(gates, func(g store.PeerGate) bool {
+	hasNewGate := slices.ContainsFunc(gates, func(g policydb.PeerGate) bool {
 		return g.Peer == o.id && g.Direction == federation.Inbound && g.UpdatedAt.After(complete)
 	})
 	return hasNewGate || answer.WidenedAt.After(complete), err

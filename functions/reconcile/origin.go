@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -321,7 +321,7 @@ type streamState struct {
 
 // pending reports whether the published version of an alert is in the stream and at least one puller has not
 // acknowledged it.
-func (s streamState) pending(sharing store.Sharing, severity federation.Severity) bool {
+func (s streamState) pending(sharing outboxdb.Sharing, severity federation.Severity) bool {
 	return sharing.Sequence > s.acknowledged[severity] && sharing.In(s.created, s.first, s.last)
 }
 
@@ -382,7 +382,7 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 	}
 	var answer ask.Resent
 	at := r.now()
-	message := func(a federation.Alert) (store.Outgoing, bool, error) {
+	message := func(a federation.Alert) (outboxdb.Outgoing, bool, error) {
 		return r.resentMessage(to, a, q.AreBackfilled, at)
 	}
 	for ids := range slices.Chunk(q.IDs, resendBatch) {
@@ -402,7 +402,7 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 // resentMessage returns the message that sends an alert to one peer again. It returns false if the alert must not be
 // shared with this peer. This check is necessary, because a peer can request any ID.
 func (r reconciler) resentMessage(to receiver, a federation.Alert, isBackfilled bool,
-	at time.Time) (store.Outgoing, bool, error) {
+	at time.Time) (outboxdb.Outgoing, bool, error) {
 	admitted := audience.Of(to.gates, a, to.peer)
 	isOpen := !a.IsClosed() && !a.IsMuted() && !a.Withheld()
 	isTooOld := !isOpen && a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
@@ -412,23 +412,23 @@ func (r reconciler) resentMessage(to receiver, a federation.Alert, isBackfilled 
 	case to.gate.TakesBack(a):
 		a = a.WithoutReason()
 	default:
-		return store.Outgoing{}, false, nil
+		return outboxdb.Outgoing{}, false, nil
 	}
 	if a.SharedSeverity == "" {
-		return store.Outgoing{}, false, nil
+		return outboxdb.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()
 	shared := federation.Share(a, site)
 	shared.Audience, shared.IsBackfilled = admitted, isBackfilled
 	payload, err := federation.Marshal(shared)
 	if err != nil {
-		return store.Outgoing{}, false, fmt.Errorf("encoding a shared alert: %w", err)
+		return outboxdb.Outgoing{}, false, fmt.Errorf("encoding a shared alert: %w", err)
 	}
 	subj := subject.AlertTo(a.SharedSeverity, to.peer)
 	if to.relayed {
 		subj = subject.AlertVia(a.SharedSeverity, to.peer)
 	}
-	return store.Outgoing{
+	return outboxdb.Outgoing{
 		Subject: subj, MsgID: federation.ResentMsgID(site.ID, a.ID, a.Version, to.peer, at),
 		Priority: a.SharedSeverity.Rank() + resendPriority,
 		AlertID:  a.ID, Version: a.Version, Peer: to.peer, Payload: payload,

@@ -13,6 +13,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -84,7 +86,7 @@ func (o originSite) share(id string, ago time.Duration) {
 
 func (o originSite) queue(id string, ago time.Duration) {
 	o.Helper()
-	message := store.Outgoing{Subject: subject.Alert(federation.High), MsgID: id, Payload: []byte("{}")}
+	message := outboxdb.Outgoing{Subject: subject.Alert(federation.High), MsgID: id, Payload: []byte("{}")}
 	raise(o.T, o.store, id, federation.High, ago, message)
 }
 
@@ -165,7 +167,7 @@ func TestRelayedAlertIsPendingUntilEveryPullerAcknowledgesIt(t *testing.T) {
 	relayed, direct := o.admit(s, primary), o.admit(s, peer)
 	o.ack(natstest.Fetch(t, direct, 1)[0])
 	o.expect("in direct mode", 0, "sent")
-	starting := store.RelayedPeer{Peer: peer, Since: time.Now(), Direct: true}
+	starting := meshdb.RelayedPeer{Peer: peer, Since: time.Now(), Direct: true}
 	if err := o.store.StartRelaying(t.Context(), starting); err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +185,7 @@ func TestRelayedAlertIsPendingUntilEveryPullerAcknowledgesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	queued := storetest.Outbox(t, o.store)
-	i := slices.IndexFunc(queued, func(q store.Queued) bool { return q.AlertID == "sent" })
+	i := slices.IndexFunc(queued, func(q outboxdb.Queued) bool { return q.AlertID == "sent" })
 	if want := "aurora.alerts.federation.high.via.site-b"; i < 0 || queued[i].Subject != want {
 		t.Errorf("the outbox has %+v, want the alert under %s", queued, want)
 	}

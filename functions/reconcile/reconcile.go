@@ -46,6 +46,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -207,7 +209,7 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 	}
 	now, start := r.now().UTC(), r.backfillStart()
 	err = r.reconcileEach(ctx, func(o origin) (time.Time, bool) {
-		last, found := results[store.PeerDirection{Peer: o.id, Direction: federation.Inbound}]
+		last, found := results[deliverydb.PeerDirection{Peer: o.id, Direction: federation.Inbound}]
 		missing := found && last.Lost+last.Pending > 0
 		switch {
 		case recovered.IsOpen(), found && last.At.Before(now.Add(-recentPeriod)),
@@ -256,7 +258,7 @@ func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 	return r.originsOf(routes), err
 }
 
-func (r reconciler) originsOf(routes store.Routes) []origin {
+func (r reconciler) originsOf(routes meshdb.Routes) []origin {
 	own := r.bus.Site().ID
 	var all []origin
 	ownJoin := r.ownJoin(routes.Sites)

@@ -16,6 +16,8 @@ import (
 	"github.com/auroramesh/auroramesh/functions/reconcile"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -90,7 +92,7 @@ func newBus(t *testing.T, other *function.Bus, id federation.Identity, signer fe
 
 // raise stores a local alert that was raised some time ago, with its outbox messages.
 func raise(t *testing.T, st *store.Store, id string, s federation.Severity, ago time.Duration,
-	out ...store.Outgoing) federation.Alert {
+	out ...outboxdb.Outgoing) federation.Alert {
 	t.Helper()
 	a := federation.NewAlert{Title: id, Severity: s, Source: "test"}.Alert(id, time.Now().Add(-ago))
 	for i := range out {
@@ -132,7 +134,7 @@ func lastResult(t *testing.T, st *store.Store, with federation.SiteID, d federat
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, found := all[store.PeerDirection{Peer: with, Direction: d}]
+	r, found := all[deliverydb.PeerDirection{Peer: with, Direction: d}]
 	return r, found
 }
 

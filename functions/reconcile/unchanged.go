@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -30,7 +30,7 @@ func (r reconciler) canRest(o origin, last federation.Reconciliation, now time.T
 // confirmed contains the times at which results were found to hold, until they are stored.
 type confirmed struct {
 	sync.Mutex
-	times map[store.PeerDirection]time.Time
+	times map[deliverydb.PeerDirection]time.Time
 	since time.Time // of the oldest
 }
 
@@ -40,9 +40,9 @@ func (r reconciler) confirm(ctx context.Context, peer federation.SiteID, d feder
 	c, now := r.confirmed, r.now().UTC()
 	c.Lock()
 	if c.times == nil {
-		c.times, c.since = map[store.PeerDirection]time.Time{}, now
+		c.times, c.since = map[deliverydb.PeerDirection]time.Time{}, now
 	}
-	c.times[store.PeerDirection{Peer: peer, Direction: d}] = now
+	c.times[deliverydb.PeerDirection{Peer: peer, Direction: d}] = now
 	isOverdue := now.Sub(c.since) > 2*r.Interval
 	c.Unlock()
 	if isOverdue {

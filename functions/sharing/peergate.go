@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // peerGates returns the inbound and the outbound gate of every peer that is known or has a gate of its own, ordered by
 // peer. The parameter outbound is the default gate, without the restrictions of a policy.
-func peerGates(outbound federation.Gate, known []federation.SiteID, set []store.PeerGate) []ask.PeerGate {
-	settings := map[ask.GateOf]*store.PeerGate{}
+func peerGates(outbound federation.Gate, known []federation.SiteID, set []policydb.PeerGate) []ask.PeerGate {
+	settings := map[ask.GateOf]*policydb.PeerGate{}
 	isKnown := map[federation.SiteID]bool{} // contains all peers of the result
 	for _, p := range known {
 		isKnown[p] = true
@@ -35,7 +35,7 @@ func peerGates(outbound federation.Gate, known []federation.SiteID, set []store.
 }
 
 // peerGate returns the effective gate of a peer. set contains the fields that are set for the peer; it may be nil.
-func peerGate(outbound federation.Gate, g ask.GateOf, known bool, set *store.PeerGate) ask.PeerGate {
+func peerGate(outbound federation.Gate, g ask.GateOf, known bool, set *policydb.PeerGate) ask.PeerGate {
 	gate, fields := outbound, []string{}
 	var updatedAt *time.Time
 	if g.Direction == federation.Inbound {

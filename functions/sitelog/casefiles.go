@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -52,7 +52,7 @@ func casesOf(entries []federation.Entry) (ids []string) {
 func (l siteLog) requestAllFiles(ctx context.Context) error {
 	own := l.bus.Site().ID
 	var ids []string
-	for _, f := range []store.CaseFilter{{OfferedTo: own}, {Owner: own, Closed: new(false)}} {
+	for _, f := range []casedb.CaseFilter{{OfferedTo: own}, {Owner: own, Closed: new(false)}} {
 		for f.Limit = federation.MaxPageLimit; ; f.Skip += f.Limit {
 			page, err := l.store.Cases(ctx, f)
 			if err != nil {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/sitelog"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -57,7 +59,7 @@ func startWithOffer(t *testing.T, c sitelog.Config, sizes []int,
 		files[sum], o.sums = data, append(o.sums, sum)
 		add(uuid.New().String(), federation.EntryEvidence, federation.EvidenceBody{Name: "dump", SHA256: sum, Size: int64(size)})
 	}
-	if _, err := o.store.StoreEntries(t.Context(), "site-a", "site-b", 0, store.EntriesPage{Entries: o.entries, Upto: 1},
+	if _, err := o.store.StoreEntries(t.Context(), "site-a", "site-b", 0, logsync.EntriesPage{Entries: o.entries, Upto: 1},
 		now, func(federation.Entry, int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +127,7 @@ func TestFileOfOfferedCaseAboveLimitIsFetchedOnlyWhenOpened(t *testing.T) {
 func TestFileThatIsErasedWhileItIsFetchedIsNotStored(t *testing.T) {
 	t.Parallel()
 	o := startWithOffer(t, sitelog.Config{}, []int{1000}, func(o *offeredCase, _ ask.PeerFileQuery) error {
-		_, err := o.store.Erase(t.Context(), "site-a", store.NewErasure{Target: federation.EraseEntry, ID: o.entries[2].ID,
+		_, err := o.store.Erase(t.Context(), "site-a", upkeep.NewErasure{Target: federation.EraseEntry, ID: o.entries[2].ID,
 			Reason: "personal data", ThisSiteOnly: true}, time.Now())
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -28,7 +28,7 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	settings := store.Deciding{Own: own, Cover: l.cover, Closers: l.closers, Gates: gates, At: l.now()}
+	settings := casedb.Deciding{Own: own, Cover: l.cover, Closers: l.closers, Gates: gates, At: l.now()}
 	declined, err := l.store.DecideClosures(ctx, settings, ask.MaxUpdates, func(c assignment.Closure) error {
 		return l.closeForPeer(ctx, c)
 	})

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -147,7 +147,7 @@ func (l siteLog) isCutOff(ctx context.Context, peer federation.SiteID, err error
 
 // keep stores a fetched chunk. It returns a Conflict error if the file has other content than requested.
 func (l siteLog) keep(ctx context.Context, from federation.SiteID, q ask.FileChunkQuery, c ask.FileData) error {
-	part := store.FilePart{File: q.SHA256, First: q.Number, Data: c.Data, Size: c.Size}
+	part := logdb.FilePart{File: q.SHA256, First: q.Number, Data: c.Data, Size: c.Size}
 	isWhole, err := l.store.StoreFilePart(ctx, part, l.now())
 	if err == nil {
 		err = l.dropIfErased(ctx, q.SHA256)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -16,7 +16,7 @@ func (l siteLog) storePart(ctx context.Context, p ask.FilePart) (ask.None, error
 	if err := l.checkRoom(ctx, int64(p.First)*federation.FileChunk+int64(len(p.Data))); err != nil {
 		return ask.None{}, errors.Join(err, l.store.DeleteIncompleteFile(ctx, p.Upload))
 	}
-	_, err := l.store.StoreFilePart(ctx, store.FilePart{File: p.Upload, First: p.First, Data: p.Data}, l.now())
+	_, err := l.store.StoreFilePart(ctx, logdb.FilePart{File: p.Upload, First: p.First, Data: p.Data}, l.now())
 	return ask.None{}, err
 }
 

@@ -17,7 +17,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/sitelog"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -33,9 +34,9 @@ func (s twoSites) attach(site federation.SiteID, id string, data []byte) ask.Fil
 	if err != nil {
 		s.Fatal(err)
 	}
-	_, err = s.stores[site].AppendEntry(s.Context(), site, id, time.Now(), func([]federation.Entry) (store.NewEntry, error) {
+	_, err = s.stores[site].AppendEntry(s.Context(), site, id, time.Now(), func([]federation.Entry) (logdb.NewEntry, error) {
 		body := federation.EvidenceBody{Name: "capture.pcap", SHA256: file.SHA256, Size: file.Size}
-		return store.NewEntry{Kind: federation.EntryEvidence, Body: body}, nil
+		return logdb.NewEntry{Kind: federation.EntryEvidence, Body: body}, nil
 	})
 	if err != nil {
 		s.Fatal(err)
@@ -106,7 +107,7 @@ func startWithPeers(t *testing.T, data []byte, peers map[federation.SiteID]func(
 	}
 	e := federation.Entry{ID: uuid.New().String(), Site: "site-b", Kind: federation.EntryEvidence, About: federation.AboutAlert("site-a", alertID), Order: 1,
 		At: now, TLP: federation.TLPAmber, Body: body}
-	if _, err := st.StoreEntries(t.Context(), "site-a", "site-b", 0, store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, now,
+	if _, err := st.StoreEntries(t.Context(), "site-a", "site-b", 0, logsync.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, now,
 		func(federation.Entry, int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}

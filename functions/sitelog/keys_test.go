@@ -6,7 +6,9 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -29,9 +31,9 @@ func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
 		}
 	}
 	id := uuid.New().String()
-	_, err := a.WriteCase(ctx, "site-a", store.CaseRequest{Case: id, ID: id}, now,
-		func(*federation.Case, []federation.Alert) ([]store.NewEntry, error) {
-			return []store.NewEntry{
+	_, err := a.WriteCase(ctx, "site-a", casedb.CaseRequest{Case: id, ID: id}, now,
+		func(*federation.Case, []federation.Alert) ([]logdb.NewEntry, error) {
+			return []logdb.NewEntry{
 				{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPAmber,
 					Body: federation.OpenedBody{Title: "Beacon", Severity: federation.High}},
 				{Kind: federation.EntryInvited, Body: federation.InvitedBody{Site: "site-b"}},
@@ -54,7 +56,7 @@ func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
 		note("site-c", inCase, old), note("site-b", inCase, old),
 		note("site-c", federation.AboutAlert("site-a", alertID), old), note("site-c", inCase, natstest.Key(t, "site-c")),
 	}
-	if _, err := a.StoreEntries(ctx, "site-a", "site-c", 0, store.EntriesPage{Entries: entries, Upto: 4}, now,
+	if _, err := a.StoreEntries(ctx, "site-a", "site-c", 0, logsync.EntriesPage{Entries: entries, Upto: 4}, now,
 		func(federation.Entry, int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +82,7 @@ func TestSiteSignsOlderEntriesWithItsPresentKeyWhenItSendsThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.clients["site-a"].SetKeys(natstest.Key(t, "old"), nil) // site-b has never known this key
-	_, err := s.stores["site-a"].EntriesFor(t.Context(), "site-a", "site-c", store.EntriesRequest{},
+	_, err := s.stores["site-a"].EntriesFor(t.Context(), "site-a", "site-c", logsync.EntriesRequest{},
 		federation.Gate{MinSeverity: federation.High}, time.Now(), 1<<20, func(e *federation.Entry) {
 			if err := s.clients["site-a"].SignEntry(e); err != nil {
 				t.Error(err)

@@ -21,6 +21,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -132,7 +134,7 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	}
 	var unsigned error
 	sign := func(e *federation.Entry) { unsigned = errors.Join(unsigned, l.bus.SignEntry(e)) }
-	request := store.EntriesRequest{
+	request := logsync.EntriesRequest{
 		After: q.After, Recovery: q.Recovery, Reader: q.Reader, IsCaughtUp: l.catchUp.isDone(),
 		Loss: q.Loss, Period: l.period,
 	}
@@ -253,7 +255,7 @@ func (l siteLog) readAll(ctx context.Context) error {
 }
 
 // read reads the next pages of the log of a peer. It is no error if the peer does not answer: it is asked again.
-func (l siteLog) read(ctx context.Context, r store.LogRead) error {
+func (l siteLog) read(ctx context.Context, r logdb.LogRead) error {
 	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
 	hasRequests, hasRelease := false, false
 	// On a slow line, the call must end before its timeout, which would count as a failure.
@@ -329,7 +331,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 }
 
 // storePage stores the valid statements and entries of a page, and returns the new entries.
-func (l siteLog) storePage(ctx context.Context, r store.LogRead, reader audience.Reader,
+func (l siteLog) storePage(ctx context.Context, r logdb.LogRead, reader audience.Reader,
 	page ask.EntriesReply) (_ []federation.Entry, isOvertaken bool, _ error) {
 	l.reportUnpinned(ctx, r.Peer, page.Unpinned)
 	statements, err := l.verifiedStatements(ctx, r.Peer, page.Statements)
@@ -341,14 +343,14 @@ func (l siteLog) storePage(ctx context.Context, r store.LogRead, reader audience
 		return nil, false, err
 	}
 	return l.store.StorePage(ctx, l.bus.Site().ID, r.Peer, r.After,
-		store.EntriesPage{Entries: page.Entries, Upto: page.Upto, More: page.More, Statements: statements}, l.now(), accept)
+		logsync.EntriesPage{Entries: page.Entries, Upto: page.Upto, More: page.More, Statements: statements}, l.now(), accept)
 }
 
 func isOf(kind federation.EntryKind) func(federation.Entry) bool {
 	return func(e federation.Entry) bool { return e.Kind == kind }
 }
 
-func (l siteLog) request(ctx context.Context, r store.LogRead, reader audience.Reader) (ask.EntriesReply, error) {
+func (l siteLog) request(ctx context.Context, r logdb.LogRead, reader audience.Reader) (ask.EntriesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	stored, _ := l.windows.LoadOrStore(r.Peer, pace.Window{Bytes: firstPage, Max: pace.MaxPage})

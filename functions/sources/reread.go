@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -32,7 +32,7 @@ func (w *worker) rewind(ctx context.Context) error {
 			if err := w.site.store.ReportSource(ctx, federation.SourceReport{Name: w.Name}, c, w.site.now()); err != nil {
 				return err
 			}
-			return w.site.recovery.ChangeRecoveryState(ctx, func(s *store.RecoveryState) { delete(s.Reread, w.Name) })
+			return w.site.recovery.ChangeRecoveryState(ctx, func(s *recoverydb.State) { delete(s.Reread, w.Name) })
 		}
 		if err := backoff.Sleep(ctx, time.Second); err != nil {
 			return err

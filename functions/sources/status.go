@@ -11,7 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/source"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -48,8 +48,8 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 		})
 	}
 	for _, src := range configured {
-		state := store.Source{CreatedAt: now}
-		if i := slices.IndexFunc(stored, func(o store.Source) bool { return o.Name == src.Name }); i >= 0 {
+		state := sourcedb.Source{CreatedAt: now}
+		if i := slices.IndexFunc(stored, func(o sourcedb.Source) bool { return o.Name == src.Name }); i >= 0 {
 			state = stored[i]
 			stored = slices.Delete(stored, i, i+1)
 		}
@@ -95,7 +95,7 @@ func (s *sources) markSilentSensors(ctx context.Context, all []federation.Source
 }
 
 // statusOf decides the state of a source.
-func statusOf(src source.Source, stored store.Source, now time.Time) federation.SourceStatus {
+func statusOf(src source.Source, stored sourcedb.Source, now time.Time) federation.SourceStatus {
 	a, kind := stored.Activity, src.Kind()
 	s := federation.SourceStatus{Name: src.Name, Kind: kind, Location: src.Location(), SourceActivity: a}
 	var c cursor

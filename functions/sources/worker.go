@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/internal/source/sensor"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -143,7 +143,7 @@ func (w *worker) finish(ctx context.Context) error {
 // claim claims the source for the given time and stores the problem. It fails if another replica has the claim.
 func (w *worker) claim(ctx context.Context, d time.Duration) (bool, error) {
 	now := w.site.now()
-	c := store.SourceClaim{Source: w.Name, Worker: w.replica, Until: now.Add(d), Problem: w.currentProblem()}
+	c := sourcedb.Claim{Source: w.Name, Worker: w.replica, Until: now.Add(d), Problem: w.currentProblem()}
 	return w.site.store.ClaimSource(ctx, c, now)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -21,10 +21,10 @@ func (t timeline) assignAll(ctx context.Context, r admin.Assignments) (admin.Ass
 		assignment.Person{Name: r.Owner, Site: own}
 	unchanged := map[string]bool{} // a set, because the transaction can be repeated
 	changed, err := t.store.AppendEntries(ctx, own, r.AlertIDs, t.now(),
-		func(a federation.Alert, existing []federation.Entry) (store.NewEntry, bool) {
+		func(a federation.Alert, existing []federation.Entry) (logdb.NewEntry, bool) {
 			if a.Owners = federation.Owners(existing); owner.Keeps(a) {
 				unchanged[a.ID] = true
-				return store.NewEntry{}, false
+				return logdb.NewEntry{}, false
 			}
 			request.Input.TakeOver = !slices.ContainsFunc(a.Owners, func(o federation.Owner) bool {
 				return !slices.Contains(r.Replaces, o.Person)

@@ -12,7 +12,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -24,7 +25,7 @@ const maxCaseEntries = 200
 
 func (t timeline) cases(ctx context.Context, q ask.CaseQuery) (ask.List[federation.Case], error) {
 	own := t.bus.Site().ID
-	f := store.CaseFilter{
+	f := casedb.CaseFilter{
 		Page: q.Page, Text: q.Text, Site: q.Site, Owner: q.Owner, Severity: q.Severity, Person: strings.TrimSpace(q.Person),
 		IDEnd: q.IDEnd,
 	}
@@ -117,9 +118,9 @@ func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case,
 	}
 	access.ChangeRecordOf(ctx).AddToTarget(id)
 	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Case, id)
-	request := store.CaseRequest{Case: id, ID: id, Alerts: distinct(n.Alerts)}
+	request := casedb.CaseRequest{Case: id, ID: id, Alerts: distinct(n.Alerts)}
 	c, err := t.store.WriteCase(ctx, own, request, t.now(),
-		func(_ *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
+		func(_ *federation.Case, alerts []federation.Alert) ([]logdb.NewEntry, error) {
 			label, severity := n.TLP, n.Severity
 			if label == "" {
 				label = strictest(alerts)
@@ -130,12 +131,12 @@ func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case,
 			if !label.Shareable() && len(sites) > 0 {
 				return nil, staysHere(label)
 			}
-			all := []store.NewEntry{{
+			all := []logdb.NewEntry{{
 				ID: id, Kind: federation.EntryOpened, TLP: label,
 				Body: federation.OpenedBody{Title: strings.TrimSpace(n.Title), Severity: severity, Follows: follows},
 			}}
 			for _, site := range sites {
-				all = append(all, store.NewEntry{Kind: federation.EntryInvited, Body: federation.InvitedBody{Site: site}})
+				all = append(all, logdb.NewEntry{Kind: federation.EntryInvited, Body: federation.InvitedBody{Site: site}})
 			}
 			added, err := alertEntries(own, federation.Case{TLP: label}, alerts)
 			return append(all, added...), err
@@ -209,7 +210,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return federation.Case{}, err
 		}
 	}
-	request := store.CaseRequest{Case: canonical(n.CaseID), ID: canonical(in.ID), Alerts: distinct(in.Alerts)}
+	request := casedb.CaseRequest{Case: canonical(n.CaseID), ID: canonical(in.ID), Alerts: distinct(in.Alerts)}
 	if in.Kind == federation.EntryAlertRemoved {
 		var err error
 		if in.Alerts, err = t.idsAtOrigin(ctx, in.Alerts); err != nil {
@@ -226,7 +227,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		return federation.Case{}, err
 	}
 	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
-		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
+		func(c *federation.Case, alerts []federation.Alert) ([]logdb.NewEntry, error) {
 			if c == nil {
 				return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
 			}

@@ -9,7 +9,7 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -31,13 +31,13 @@ func (t timeline) idsAtOrigin(ctx context.Context, ids []string) ([]string, erro
 }
 
 // removals returns the entries that remove alerts from a case. It skips alerts that are removed already.
-func (w caseChange) removals() ([]store.NewEntry, error) {
-	var all []store.NewEntry
+func (w caseChange) removals() ([]logdb.NewEntry, error) {
+	var all []logdb.NewEntry
 	for _, id := range w.in.Alerts {
 		hasID := func(a federation.CaseAlert) bool { return a.ID == id }
 		if i := slices.IndexFunc(w.c.Alerts, hasID); i >= 0 {
 			body := federation.CaseAlertBody{Origin: w.c.Alerts[i].Origin, ID: id}
-			all = append(all, store.NewEntry{Kind: federation.EntryAlertRemoved, Body: body})
+			all = append(all, logdb.NewEntry{Kind: federation.EntryAlertRemoved, Body: body})
 		} else if !slices.ContainsFunc(w.c.RemovedAlerts, hasID) {
 			return nil, fault.New(fault.NotFound, "the case has no alert %q", id)
 		}

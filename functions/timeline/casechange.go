@@ -7,7 +7,7 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -25,12 +25,12 @@ type caseChange struct {
 
 // entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are
 // none if the case would stay the same.
-func (w caseChange) entries() ([]store.NewEntry, error) {
-	one := func(body any, err error) ([]store.NewEntry, error) {
+func (w caseChange) entries() ([]logdb.NewEntry, error) {
+	one := func(body any, err error) ([]logdb.NewEntry, error) {
 		if err != nil || body == nil {
 			return nil, err
 		}
-		return []store.NewEntry{{Kind: w.in.Kind, Body: body}}, nil
+		return []logdb.NewEntry{{Kind: w.in.Kind, Body: body}}, nil
 	}
 	if err := cmp.Or(w.check(), w.checkRebuilt()); err != nil {
 		return nil, err
@@ -269,8 +269,8 @@ func (w caseChange) answer() (any, error) {
 
 // alertEntries returns the entries that add alerts to a case. It skips alerts of which the case has the present
 // version. It returns a Conflict error for an alert that the participating sites must not see.
-func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
-	var all []store.NewEntry
+func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.Alert) ([]logdb.NewEntry, error) {
+	var all []logdb.NewEntry
 	for _, a := range alerts {
 		// The entry about an alert of a peer has only its ID, so it may be retracted.
 		_, d := federation.CaseAudience(c.TLP).See(a)
@@ -290,7 +290,7 @@ func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.
 				(body.Copy == nil || known.Copy != nil && known.Copy.UpdatedAt.Equal(body.Copy.UpdatedAt))
 		}
 		if !slices.ContainsFunc(c.Alerts, isPresent) {
-			all = append(all, store.NewEntry{Kind: federation.EntryCaseAlert, Body: body})
+			all = append(all, logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: body})
 		}
 	}
 	return all, nil

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -46,10 +46,10 @@ func canonicalValue(v federation.CaseValue) federation.CaseValue {
 }
 
 // notes returns one note for each value that is removed or new, and one for the text.
-func (w caseChange) notes() (all []store.NewEntry, err error) {
+func (w caseChange) notes() (all []logdb.NewEntry, err error) {
 	add := func(b federation.ValueNoteBody, text string) {
 		b.Text = text
-		all = append(all, store.NewEntry{Kind: federation.EntryNote, Body: b})
+		all = append(all, logdb.NewEntry{Kind: federation.EntryNote, Body: b})
 	}
 	values := slices.Clone(w.c.Values)
 	for _, v := range distinct(w.in.RemoveValues) {

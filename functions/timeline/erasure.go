@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -30,7 +30,7 @@ const (
 
 func (t timeline) erase(ctx context.Context, n ask.NewErasure) (federation.Erasure, error) {
 	n.ID, n.Reason = canonical(n.ID), strings.TrimSpace(n.Reason)
-	erasure, err := t.store.Erase(ctx, t.bus.Site().ID, store.NewErasure(n), t.now())
+	erasure, err := t.store.Erase(ctx, t.bus.Site().ID, upkeep.NewErasure(n), t.now())
 	if err != nil {
 		return erasure, err
 	}
@@ -114,19 +114,19 @@ func (t timeline) awaitPublished(ctx context.Context, id string, erasedAt time.T
 }
 
 // eraseInStreams deletes the messages with erased content that were stored since the last search.
-func (t timeline) eraseInStreams(ctx context.Context, due store.DueErasure) (err error) {
+func (t timeline) eraseInStreams(ctx context.Context, due upkeep.DueErasure) (err error) {
 	own, since := t.bus.Site().ID, due.CheckedAt
 	if since.After(t.now()) { // the clock was set back
 		since = time.Time{}
 	} else if !since.IsZero() {
 		since = since.Add(-clockMargin)
 	}
-	isErased := func(message []byte) bool { return store.IsErasedIn(message, due.Entry) }
+	isErased := func(message []byte) bool { return upkeep.IsErasedIn(message, due.Entry) }
 	for _, name := range []string{subject.AlertStream(own), subject.EventStream(own), subject.DeadLetterStream(own)} {
 		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), name, since, isErased))
 	}
 	if origin, _, _ := due.Alert(); origin == own {
-		hasReason := func(message []byte) bool { return store.HasErasedReason(message, due.Entry) }
+		hasReason := func(message []byte) bool { return upkeep.HasErasedReason(message, due.Entry) }
 		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), subject.RestrictionStream(own), since, hasReason))
 	}
 	return err

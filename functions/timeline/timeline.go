@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -155,8 +156,8 @@ func (t timeline) verify(ctx context.Context, entries []federation.Entry) ([]ask
 
 func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask.TimelineEntry, error) {
 	n := request.Input
-	create := func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{
+	create := func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{
 			ID: n.ID, Kind: n.Kind, Body: federation.NoteBody{Text: strings.TrimSpace(n.Text)}, ThisSiteOnly: n.ThisSiteOnly,
 		}, nil
 	}
@@ -164,8 +165,8 @@ func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask
 		if err := t.checkFile(ctx, *n.File); err != nil {
 			return ask.TimelineEntry{}, err
 		}
-		create = func([]federation.Entry) (store.NewEntry, error) {
-			return store.NewEntry{ID: n.ID, Kind: n.Kind, Body: *n.File, ThisSiteOnly: n.ThisSiteOnly}, nil
+		create = func([]federation.Entry) (logdb.NewEntry, error) {
+			return logdb.NewEntry{ID: n.ID, Kind: n.Kind, Body: *n.File, ThisSiteOnly: n.ThisSiteOnly}, nil
 		}
 	}
 	if n.Kind == federation.EntryOwner {
@@ -182,7 +183,7 @@ func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask
 		if err != nil {
 			return ask.TimelineEntry{}, err
 		}
-		create = func(existing []federation.Entry) (store.NewEntry, error) {
+		create = func(existing []federation.Entry) (logdb.NewEntry, error) {
 			e, err := newOwner(owner, self, request, existing)
 			e.Body = names.marked(e.Body)
 			return e, err
@@ -222,12 +223,12 @@ func (t timeline) announce(ctx context.Context) {
 // person nor self, who sends the request, and the request does not permit replacing them, or if it expects other
 // owners.
 func newOwner(owner string, self assignment.Person, request ask.NewTimelineEntry,
-	existing []federation.Entry) (store.NewEntry, error) {
+	existing []federation.Entry) (logdb.NewEntry, error) {
 	n := request.Input
 	var present []string
 	for _, o := range federation.Owners(existing) {
 		if o.Person != owner && o.Person != self.Name && !self.Is(o) && !n.TakeOver {
-			return store.NewEntry{}, fault.New(fault.Conflict,
+			return logdb.NewEntry{}, fault.New(fault.Conflict,
 				"%s (%s) has been working on this alert since %s: to replace them, confirm it",
 				o.Person, o.Site, o.Since.UTC().Format("2006-01-02 15:04Z"))
 		}
@@ -235,7 +236,7 @@ func newOwner(owner string, self assignment.Person, request ask.NewTimelineEntry
 	}
 	slices.Sort(present)
 	if request.IfOwners != nil && !slices.Equal(present, slices.Sorted(slices.Values(*request.IfOwners))) {
-		return store.NewEntry{}, fault.New(fault.Conflict, "the owner has changed to %s in the meantime",
+		return logdb.NewEntry{}, fault.New(fault.Conflict, "the owner has changed to %s in the meantime",
 			cmp.Or(strings.Join(present, ", "), "nobody"))
 	}
 	body := federation.OwnerBody{Owner: owner}
@@ -243,5 +244,5 @@ func newOwner(owner string, self assignment.Person, request ask.NewTimelineEntry
 		body.Replaces = federation.ReplacedOwners(existing)
 	}
 	body.ThisSiteOnly = n.ThisSiteOnly
-	return store.NewEntry{ID: n.ID, Kind: federation.EntryOwner, Body: body, ThisSiteOnly: n.ThisSiteOnly}, nil
+	return logdb.NewEntry{ID: n.ID, Kind: federation.EntryOwner, Body: body, ThisSiteOnly: n.ThisSiteOnly}, nil
 }

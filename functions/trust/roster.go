@@ -14,7 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -167,7 +167,9 @@ func (t trust) adopt(ctx context.Context, r roster.Roster) error {
 		return t.enforce(ctx, own)
 	}
 	revoked := slices.DeleteFunc(slices.Clone(r.Revoked), func(id federation.SiteID) bool { return id == t.bus.Site().ID })
-	row := store.Roster{ID: r.ID, Number: r.Number(), Signed: r.Signed.Encode(), Standby: r.Standby.Site, Revoked: revoked}
+	row := meshdb.Roster{
+		ID: r.ID, Number: r.Number(), Signed: r.Signed.Encode(), Standby: r.Standby.Site, Revoked: revoked,
+	}
 	if certs := r.Sites[string(t.bus.Site().ID)].Certificates; len(certs) > 0 {
 		row.ValidUntil = certs[len(certs)-1].NotAfter
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -92,9 +93,9 @@ func (s Site) begin(ctx context.Context, from time.Time) error {
 		return err
 	}
 	var isNew bool
-	err = s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+	err = s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		if isNew = !state.Last.IsOpen(); isNew {
-			state.Last = store.Recovery{From: from}
+			state.Last = recoverydb.Recovery{From: from}
 		}
 		cursors := map[string]string{}
 		for _, source := range sources {
@@ -114,7 +115,7 @@ func (s Site) begin(ctx context.Context, from time.Time) error {
 }
 
 // Last returns the last recovery, or the zero value.
-func (s Site) Last(ctx context.Context) (store.Recovery, error) {
+func (s Site) Last(ctx context.Context) (recoverydb.Recovery, error) {
 	state, err := s.store.RecoveryState(ctx)
 	return state.Last, err
 }
@@ -138,7 +139,7 @@ func (s Site) Count(ctx context.Context, peer federation.SiteID, alerts int) err
 	if last, err := s.Last(ctx); err != nil || !last.IsOpen() || alerts <= 0 {
 		return err
 	}
-	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+	return s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		if state.Last.Returned == nil {
 			state.Last.Returned = map[federation.SiteID]int{}
 		}
@@ -151,7 +152,7 @@ const markedFor = 24 * time.Hour
 
 // MayRepeat reports whether a notification or call about something that happened at a time may have been made before
 // the database went back, although it has no receipt.
-func MayRepeat(r store.Recovery, happened, now time.Time) bool {
+func MayRepeat(r recoverydb.Recovery, happened, now time.Time) bool {
 	isUnknown := happened.After(now.Add(time.Minute)) // from a clock that was ahead
 	return (happened.Before(r.NoticedAt) || isUnknown) && now.Sub(r.NoticedAt).Abs() < markedFor
 }

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -30,7 +30,7 @@ func (s Site) RequestReplay(ctx context.Context) error {
 	return s.store.ChangeRecoveryState(ctx, requestReplay)
 }
 
-func requestReplay(state *store.RecoveryState) {
+func requestReplay(state *recoverydb.State) {
 	after := map[string]uint64{}
 	maps.Copy(after, state.Handled)
 	maps.Copy(after, state.Replay) // these are older
@@ -55,7 +55,7 @@ func (s Site) Replay(ctx context.Context, consumer string, handle func(context.C
 	request := state.ReplayID
 	advance := func(to uint64, isEnd bool) error {
 		defer func() { after = to }()
-		return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+		return s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 			if stored, ok := state.Replay[consumer]; ok && stored == after && state.ReplayID == request {
 				if state.Replay[consumer] = to; isEnd {
 					delete(state.Replay, consumer)

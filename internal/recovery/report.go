@@ -11,7 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
 )
@@ -33,7 +34,7 @@ func (s Site) finish(ctx context.Context) error {
 	if len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
 		return nil
 	}
-	err = s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+	err = s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		if state.Last.IsOpen() && state.Last.NoticedAt.Equal(last.NoticedAt) {
 			state.Last.FinishedAt, state.Last.Silent = s.now().UTC(), silent
 			last = state.Last
@@ -46,12 +47,12 @@ func (s Site) finish(ctx context.Context) error {
 }
 
 // keepSilent removes the silent peers of a finished recovery that are not awaited any more.
-func (s Site) keepSilent(ctx context.Context, last store.Recovery, awaited []federation.SiteID) error {
+func (s Site) keepSilent(ctx context.Context, last recoverydb.Recovery, awaited []federation.SiteID) error {
 	hasReturned := func(peer federation.SiteID) bool { return !slices.Contains(awaited, peer) }
 	if !slices.ContainsFunc(last.Silent, hasReturned) {
 		return nil
 	}
-	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+	return s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		if state.Last.NoticedAt.Equal(last.NoticedAt) {
 			state.Last.Silent = slices.DeleteFunc(state.Last.Silent, hasReturned)
 		}
@@ -66,8 +67,8 @@ func (s Site) awaitedPeers(ctx context.Context, upTo time.Time) ([]federation.Si
 	}
 	results, err := s.store.Reconciliations(ctx)
 	return slices.DeleteFunc(peers, func(peer federation.SiteID) bool {
-		in := results[store.PeerDirection{Peer: peer, Direction: federation.Inbound}]
-		out := results[store.PeerDirection{Peer: peer, Direction: federation.Outbound}]
+		in := results[deliverydb.PeerDirection{Peer: peer, Direction: federation.Inbound}]
+		out := results[deliverydb.PeerDirection{Peer: peer, Direction: federation.Outbound}]
 		return in.Until.After(upTo) && in.Lost == 0 && hasReturnedAll(out, upTo)
 	}), err
 }
@@ -88,7 +89,7 @@ func (s Site) AwaitsReturn(ctx context.Context, peer federation.SiteID) (bool, e
 }
 
 // Report describes a recovery in sentences.
-func Report(r store.Recovery) []string {
+func Report(r recoverydb.Recovery) []string {
 	const layout = time.DateTime + "Z"
 	period := "up to " + r.NoticedAt.UTC().Format(layout)
 	if !r.From.IsZero() {

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/kit/streamscan"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -41,7 +41,7 @@ func (s Site) open(ctx context.Context, name string) (stream jetstream.Stream, e
 }
 
 // sequenceIn returns the sequence of a position, or 0 if the stream was replaced or went back since then.
-func sequenceIn(stream jetstream.Stream, p store.StreamPosition) uint64 {
+func sequenceIn(stream jetstream.Stream, p recoverydb.Position) uint64 {
 	if info := stream.CachedInfo(); !info.Created.Equal(p.Created) || info.State.LastSeq < p.Sequence {
 		return 0
 	}
@@ -75,7 +75,7 @@ func eachPage(ctx context.Context, stream jetstream.Stream, after uint64,
 
 // compare imports new receipts, and begins a recovery if the database lacks the newest alert in the stream of events.
 // It returns this stream, or nil.
-func (s Site) compare(ctx context.Context, state store.RecoveryState) (jetstream.Stream, error) {
+func (s Site) compare(ctx context.Context, state recoverydb.State) (jetstream.Stream, error) {
 	if err := s.importReceipts(ctx, state.Receipts); err != nil {
 		return nil, err
 	}
@@ -88,12 +88,12 @@ func (s Site) compare(ctx context.Context, state store.RecoveryState) (jetstream
 		err = s.begin(ctx, time.Time{})
 	}
 	if isLost && err == nil { // the alert may never return, and must not be the sign of a second loss
-		err = s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) { moveEvents(state, events) })
+		err = s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) { moveEvents(state, events) })
 	}
 	return events, err
 }
 
-func (s Site) importReceipts(ctx context.Context, from store.StreamPosition) error {
+func (s Site) importReceipts(ctx context.Context, from recoverydb.Position) error {
 	receipts, err := s.open(ctx, subject.ReceiptStream(s.bus.Site().ID))
 	if receipts == nil {
 		return err
@@ -102,8 +102,8 @@ func (s Site) importReceipts(ctx context.Context, from store.StreamPosition) err
 		if err := s.store.ImportReceipts(ctx, page, s.now()); err != nil {
 			return err
 		}
-		return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
-			state.Receipts = store.StreamPosition{Created: receipts.CachedInfo().Created, Sequence: last}
+		return s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
+			state.Receipts = recoverydb.Position{Created: receipts.CachedInfo().Created, Sequence: last}
 		})
 	})
 }
@@ -131,12 +131,12 @@ func (s Site) lacksNewestAlert(ctx context.Context, events jetstream.Stream, aft
 }
 
 // moveEvents stores that the database was compared with all events.
-func moveEvents(state *store.RecoveryState, events jetstream.Stream) {
+func moveEvents(state *recoverydb.State, events jetstream.Stream) {
 	info := events.CachedInfo()
 	if !info.Created.Equal(state.Events.Created) {
 		state.Handled, state.Replay = nil, nil
 	}
-	state.Events = store.StreamPosition{Created: info.Created, Sequence: info.State.LastSeq}
+	state.Events = recoverydb.Position{Created: info.Created, Sequence: info.State.LastSeq}
 }
 
 // follow compares the database with the streams, and stores how far the consumers have come. It writes nothing at an
@@ -174,7 +174,7 @@ func (s Site) follow(ctx context.Context, isFirst bool) error {
 	if !needsReplay && last == sequenceIn(events, state.Events) && maps.Equal(handled, state.Handled) {
 		return nil
 	}
-	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+	return s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		moveEvents(state, events)
 		if isFirst {
 			maps.DeleteFunc(state.Handled, func(name string, _ uint64) bool { return !hasRead[name] })

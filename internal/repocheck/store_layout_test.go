@@ -3,12 +3,9 @@ package repocheck_test
 import (
 	"maps"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/auroramesh/auroramesh/internal/store"
 )
 
 // storeParts is the folder with the packages of the store.
@@ -52,25 +49,16 @@ func TestStorePackagesImportOnlyEarlierOnes(t *testing.T) {
 	}
 }
 
-// TestStoreCommentLeadsToEveryMethod is needed because go doc does not list the methods of embedded types.
-func TestStoreCommentLeadsToEveryMethod(t *testing.T) {
-	var comment string
+// The parts export their steps for each other. A step needs a transaction or a pipe, which only bun and sqldb provide.
+func TestFunctionsOpenNoTransactions(t *testing.T) {
 	for _, f := range files(t) {
-		if f.dir() == "internal/store" {
-			comment += f.syntax.Doc.Text()
+		if f.test || !inFolders(f.dir(), "functions") {
+			continue
 		}
-	}
-	for part := range reflect.TypeFor[store.Store]().Fields() {
-		var methods []string
-		for m := range part.Type.Methods() {
-			methods = append(methods, m.Name)
-		}
-		start, end := "["+part.Name+"] is ["+part.Type.String()+"]", ": "+strings.Join(methods, ", ")+"."
-		if !slices.ContainsFunc(strings.Split(comment, "\n\n"), func(paragraph string) bool {
-			paragraph = strings.Join(strings.Fields(paragraph), " ")
-			return strings.HasPrefix(paragraph, start) && strings.HasSuffix(paragraph, end)
-		}) {
-			t.Errorf("the package comment in internal/store/store.go needs this paragraph:\n%s, for …%s", start, end)
+		for _, imported := range f.imports {
+			if imported == module+storeParts+"/sqldb" || inFolders(imported, "github.com/uptrace/bun", "database/sql") {
+				t.Errorf("%s imports %s: call a method of a part of the store, which opens its own transactions", f.path, imported)
+			}
 		}
 	}
 }

@@ -215,22 +215,3 @@ func TestFunctionsHoldOnlyPartsOfStoreThatTheyUse(t *testing.T) {
 		}
 	}
 }
-
-// TestTypesOfStoreMethodsHaveAliases checks that other programs can name the parameters and results of each method.
-func TestTypesOfStoreMethodsHaveAliases(t *testing.T) {
-	scope := typed(t, "./internal/store")[0].Types.Scope()
-	hasAlias := map[string]bool{}
-	for _, name := range scope.Names() {
-		if alias, ok := scope.Lookup(name).(*types.TypeName); ok {
-			hasAlias[types.Unalias(alias.Type()).String()] = true
-		}
-	}
-	internal := regexp.MustCompile(regexp.QuoteMeta(module+storeParts) + `/\w+\.\w+`)
-	for m := range types.NewMethodSet(types.NewPointer(scope.Lookup("Store").Type())).Methods() {
-		for _, name := range internal.FindAllString(m.Type().String(), -1) {
-			if m.Obj().Exported() && !hasAlias[name] {
-				t.Errorf("the method %s uses %s, which has no alias in internal/store/values.go", m.Obj().Name(), name)
-			}
-		}
-	}
-}

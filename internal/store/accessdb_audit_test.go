@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -61,7 +61,7 @@ func activityIsStoredOnceAndVerified(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e}))(t) // as by a gateway that got no response
 	head := dbtest.AppendAudit(t, s, "c")
 	dbtest.Equal(t, "checked", dbtest.Must(s.VerifyAudit(t.Context(), nil))(t), access.Verification{Records: 3, Head: head})
-	found, _, err := s.FindAudit(t.Context(), store.AuditQuery{Text: "close alert"})
+	found, _, err := s.FindAudit(t.Context(), accessdb.AuditQuery{Text: "close alert"})
 	if err != nil || len(found) != 1 || found[0].Activity != e.Of("first") {
 		t.Fatalf("found %+v, %v", found, err)
 	}
@@ -162,7 +162,7 @@ func auditLogIsSearchedInPages(t *testing.T, f dbtest.Fixture) {
 		dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e}))(t)
 	}
 	for before, want := range map[int64][]int64{0: {3, 3}, 3: {1, 0}} {
-		found, next, err := s.FindAudit(t.Context(), store.AuditQuery{Before: before, Limit: 1, Text: "ANA", Failed: true})
+		found, next, err := s.FindAudit(t.Context(), accessdb.AuditQuery{Before: before, Limit: 1, Text: "ANA", Failed: true})
 		if err != nil || len(found) != 1 {
 			t.Fatalf("got %v, %v", found, err)
 		}
@@ -176,7 +176,7 @@ func auditLogIsSearchedByIDAtOrigin(t *testing.T, f dbtest.Fixture) {
 	receiveOne(t, s, a)
 	e.Activity = access.Activity{Verb: "close", Object: "alert"}.Of(a.ID)
 	dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e, dbtest.AuditEntry("b")}))(t)
-	found, _, err := s.FindAudit(t.Context(), store.AuditQuery{Text: atOrigin[len(atOrigin)-8:]})
+	found, _, err := s.FindAudit(t.Context(), accessdb.AuditQuery{Text: atOrigin[len(atOrigin)-8:]})
 	if err != nil || len(found) != 1 || found[0].Seq != 1 {
 		t.Errorf("found %+v, %v", found, err)
 	}

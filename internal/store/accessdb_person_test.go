@@ -13,6 +13,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -32,8 +33,8 @@ func aLink(t *testing.T, s *store.Store, name string) string {
 	return access.Hash(token)
 }
 
-func aSession(hash string) store.NewSession {
-	return store.NewSession{Hash: hash, At: dbtest.T0, Until: dbtest.After(time.Hour)}
+func aSession(hash string) accessdb.NewSession {
+	return accessdb.NewSession{Hash: hash, At: dbtest.T0, Until: dbtest.After(time.Hour)}
 }
 
 // successes makes n calls at once, and counts those that do not fail with the code.

@@ -11,6 +11,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -33,8 +37,8 @@ func receiveOne(t *testing.T, s *store.Store, a federation.Alert) {
 
 func noteOn(t *testing.T, s dbtest.LogSite, alertID string) federation.Entry {
 	t.Helper()
-	return dbtest.Must(s.Store.AppendEntry(t.Context(), s.ID, alertID, dbtest.T0, func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "seen"}}, nil
+	return dbtest.Must(s.Store.AppendEntry(t.Context(), s.ID, alertID, dbtest.T0, func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "seen"}}, nil
 	}))(t)
 }
 
@@ -63,9 +67,9 @@ func totalOfPeerFollowsArrivalsAndDeletions(t *testing.T, f dbtest.Fixture) {
 func touchCountsAgainWhenItsAlertIsReopened(t *testing.T, f dbtest.Fixture) {
 	s, ctx := dbtest.LogSite{ID: dbtest.Own.ID, Store: f.Migrated(t)}, t.Context()
 	expect := func(what string, work, touches int) {
-		of := store.Selection{Own: s.ID, Query: dbtest.Must(query.ParseStored("status:needs_work", dbtest.T0))(t)}
+		of := querydb.Selection{Own: s.ID, Query: dbtest.Must(query.ParseStored("status:needs_work", dbtest.T0))(t)}
 		stored := dbtest.Must(dbtest.DB(s.Store).Reader.NewSelect().Table("open_touches").Count(ctx))(t)
-		dbtest.Equal(t, what, []int{dbtest.Must(s.Store.QueryAlerts(ctx, of, store.PageRequest{}))(t).Total, int(stored)},
+		dbtest.Equal(t, what, []int{dbtest.Must(s.Store.QueryAlerts(ctx, of, querydb.PageRequest{}))(t).Total, int(stored)},
 			[]int{work, touches})
 	}
 	a := dbtest.Received(t, dbtest.NewID(t))
@@ -90,7 +94,7 @@ func oldChangesHaveEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 	for i := range 12 {
 		at := dbtest.After(time.Duration(i/4) * time.Second)
 		a := dbtest.AlertOf(t, fmt.Sprint("alert ", i), at)
-		_, _, err := s.RaiseAlert(ctx, a, []store.Outgoing{{AlertID: a.ID, Version: 1, Payload: []byte("{}")}}[:min(i, 1)])
+		_, _, err := s.RaiseAlert(ctx, a, []outboxdb.Outgoing{{AlertID: a.ID, Version: 1, Payload: []byte("{}")}}[:min(i, 1)])
 		if want[a.ID] = dbtest.Must("new false", err)(t); i%3 != 2 {
 			dbtest.Must(s.UpdateAlert(ctx, own, a.ID, federation.AlertPatch{Status: federation.FalsePositive}, at, nil))(t)
 			want[a.ID], deleted = "false_positive true", a.ID
@@ -104,7 +108,7 @@ func oldChangesHaveEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 	}
 	delete(want, unshared)
 	for _, q := range dbtest.Must(s.Outbox(ctx, 100))(t) {
-		dbtest.Must(s.Published(ctx, dbtest.T0, []store.Confirmed{{Queued: q, Sequence: uint64(q.ID)}}))(t)
+		dbtest.Must(s.Published(ctx, dbtest.T0, []outboxdb.Confirmed{{Queued: q, Sequence: uint64(q.ID)}}))(t)
 	}
 	dbtest.Must(s.DeleteClosedAlerts(ctx, dbtest.Days(1), dbtest.Days(1), 100))(t)
 	for next := (&federation.Mark{At: dbtest.T0}); next != nil; {
@@ -114,7 +118,7 @@ func oldChangesHaveEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "changes", got, want)
 	copied := dbtest.Received(t, dbtest.NewID(t))
 	receiveOne(t, s, copied)
-	wrongSite := store.NewErasure{Target: federation.EraseAlert, ID: "site-a/" + copied.ID, Reason: "a request"}
+	wrongSite := upkeep.NewErasure{Target: federation.EraseAlert, ID: "site-a/" + copied.ID, Reason: "a request"}
 	if _, err := s.Erase(ctx, own, wrongSite, dbtest.Days(2)); !fault.Is(err, fault.Conflict) {
 		t.Errorf("erasing an alert of a peer as an own one: %v", err)
 	}
@@ -126,7 +130,7 @@ func oldChangesHaveEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 		func(a federation.Alert, isDeleted bool) { got[a.ID] += fmt.Sprint(a.Status, " ", isDeleted) }))(t)
 	dbtest.Equal(t, "states", got, want)
 	for id, isKnown := range map[string]bool{deleted: true, unshared: false, "site-a/" + unshared: true, "site-b/" + deleted: false} {
-		_, err := s.Erase(ctx, own, store.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "a request"}, dbtest.Days(2))
+		_, err := s.Erase(ctx, own, upkeep.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "a request"}, dbtest.Days(2))
 		if isKnown != (err == nil) || !isKnown && !fault.Is(err, fault.NotFound) {
 			t.Errorf("erasing %s: %v", id, err)
 		}

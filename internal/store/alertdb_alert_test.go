@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -135,7 +135,7 @@ func largestAlertFits(t *testing.T, f dbtest.Fixture) {
 			Type: federation.UserAgent, Value: fmt.Sprint(i) + strings.Repeat("\\", federation.MaxIOCValue-4),
 		})
 	}
-	out := []store.Outgoing{{MsgID: "m", Payload: make([]byte, 1<<20)}, {MsgID: "n", Payload: make([]byte, 1<<20)}}
+	out := []outboxdb.Outgoing{{MsgID: "m", Payload: make([]byte, 1<<20)}, {MsgID: "n", Payload: make([]byte, 1<<20)}}
 	if _, _, err := s.RaiseAlert(t.Context(), a, out); err != nil {
 		t.Fatalf("%.200s", err.Error())
 	}

@@ -9,7 +9,13 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertid"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -89,7 +95,7 @@ func noteStaysPendingAtOlderPeer(t *testing.T, f dbtest.Fixture) {
 	m.note("paris", id, false)
 	m.read("frankfurt", "paris", true)
 	older := federation.Gate{Hold: federation.HoldOlderPeer}
-	dbtest.Must(paris.EntriesFor(ctx, "paris", "london", store.EntriesRequest{}, older, m.now(), 4000, signEntry))(t)
+	dbtest.Must(paris.EntriesFor(ctx, "paris", "london", logsync.EntriesRequest{}, older, m.now(), 4000, signEntry))(t)
 
 	note := []string{m.view("paris", id).notes[0].ID}
 	dbtest.Equal(t, "readers", dbtest.Must(paris.AlertReaders(ctx, "paris", id, m.gates("paris")))(t), []federation.LogReader{
@@ -107,7 +113,7 @@ func staleHubReturnsNothingErasedOrRetracted(t *testing.T, f dbtest.Fixture) {
 	m.read("frankfurt", lostOrigin, true)
 	clear(m.backlog)
 	origin := m.sites[lostOrigin]
-	dbtest.Must(origin.Erase(ctx, lostOrigin, store.NewErasure{Target: federation.EraseAlert, ID: ids[0]}, m.now()))(t)
+	dbtest.Must(origin.Erase(ctx, lostOrigin, upkeep.NewErasure{Target: federation.EraseAlert, ID: ids[0]}, m.now()))(t)
 	m.share(dbtest.Must(origin.UpdateAlert(ctx, lostOrigin, ids[1], federation.AlertPatch{Retraction: "no"}, m.now(), nil))(t))
 	m.pull("paris")
 	m.read("paris", lostOrigin, true)
@@ -137,7 +143,7 @@ func stormDoesNotDisplaceSignedAlertsOfOthers(t *testing.T, f dbtest.Fixture) {
 	limit := func(b federation.BacklogBound, before time.Time) (ids []string) {
 		dbtest.Must(m.sites[hub].LimitSigned(t.Context(), b, before))(t)
 		for _, origin := range []federation.SiteID{"oslo", "rome"} {
-			for _, h := range m.signed(store.SignedQuery{Own: hub, Origin: origin, Peer: hub}) {
+			for _, h := range m.signed(audiencedb.SignedQuery{Own: hub, Origin: origin, Peer: hub}) {
 				ids = append(ids, h.ID)
 			}
 		}
@@ -159,17 +165,17 @@ func eachSiteErasesAlertOfFormerSite(t *testing.T, f dbtest.Fixture) {
 	first := m.raise("first", federation.High, "edr", federation.TLPAmber)
 	second := m.raise("second", federation.High, "edr", federation.TLPAmber)
 	m.pull("london")
-	var rejected store.ReceivedBatch // by the inbound gate
+	var rejected intake.ReceivedBatch // by the inbound gate
 	for _, s := range m.backlog["frankfurt"] {
 		message := audience.Message{Payload: dbtest.Must(federation.Marshal(s))(t)}
 		rejected.Signed = append(rejected.Signed, audience.SignedAlert{Message: message, Alert: &s})
 		rejected.Rejected = append(rejected.Rejected,
-			store.RejectedAlert{OriginSite: lostOrigin, OriginID: s.OriginID, Version: 1, RaisedAt: s.RaisedAt, At: m.now()})
+			deliverydb.RejectedAlert{OriginSite: lostOrigin, OriginID: s.OriginID, Version: 1, RaisedAt: s.RaisedAt, At: m.now()})
 	}
 	hub := m.sites["frankfurt"]
 	dbtest.Must(hub.ReceiveBatch(ctx, rejected))(t)
 	erase := func(site federation.SiteID, id string, thisSiteOnly bool) error {
-		n := store.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "personal data", ThisSiteOnly: thisSiteOnly}
+		n := upkeep.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "personal data", ThisSiteOnly: thisSiteOnly}
 		_, err := m.sites[site].Erase(ctx, site, n, m.now())
 		return err
 	}
@@ -180,11 +186,11 @@ func eachSiteErasesAlertOfFormerSite(t *testing.T, f dbtest.Fixture) {
 		}
 	}
 	signedAt := func(site federation.SiteID) int {
-		return len(m.signed(store.SignedQuery{Own: site, Origin: lostOrigin, Peer: site}))
+		return len(m.signed(audiencedb.SignedQuery{Own: site, Origin: lostOrigin, Peer: site}))
 	}
 	const advice = "each site can erase its own copy"
 	rejects("frankfurt", first.ID, fault.Conflict, "only madrid")
-	m.check(hub.ReplaceRoster(ctx, "", store.Roster{ID: "1", Revoked: []federation.SiteID{lostOrigin}}, m.now()))
+	m.check(hub.ReplaceRoster(ctx, "", meshdb.Roster{ID: "1", Revoked: []federation.SiteID{lostOrigin}}, m.now()))
 	m.check(hub.RetireSite(ctx, "frankfurt", lostOrigin, m.now()))
 	rejects("frankfurt", first.ID, fault.Conflict, advice)
 	rejects("frankfurt", dbtest.NewID(t), fault.NotFound, advice)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -183,7 +184,7 @@ func concurrentChangesAndRaisedAlertsDoNotDeadlock(t *testing.T, f dbtest.Fixtur
 			if i%2 == 0 {
 				raised := dbtest.Raising(a)
 				raised.Record.ExternalID, raised.Audit = e.ID, &e
-				_, err = stores[0].RaiseAlerts(t.Context(), "site-a", federation.Gate{}, []store.NewRecord{raised})
+				_, err = stores[0].RaiseAlerts(t.Context(), "site-a", federation.Gate{}, []intake.NewRecord{raised})
 			} else {
 				ctx := access.WithChangeRecord(t.Context(), access.NewChangeRecord(e))
 				patch := federation.AlertPatch{Description: &e.ID}

@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -28,29 +29,29 @@ func casesAreListedInOrder(t *testing.T, f dbtest.Fixture) {
 	if _, _, err := s.RaiseAlert(t.Context(), alert, nil); err != nil {
 		t.Fatal(err)
 	}
-	low := dbtest.OpenCase(t, s, dbtest.OpenedAs("Ärger 100%", federation.Low), dbtest.Invited("site-b"), store.NewEntry{
+	low := dbtest.OpenCase(t, s, dbtest.OpenedAs("Ärger 100%", federation.Low), dbtest.Invited("site-b"), logdb.NewEntry{
 		Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, alert))(t),
 	})
 	closed := dbtest.OpenCase(t, s, dbtest.OpenedAs("Beacon", federation.Critical), dbtest.ClosedCase(true))
 	offered := dbtest.OpenCase(t, s, dbtest.OpenedAs("Beacon", federation.High),
-		store.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
+		logdb.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
 			To: "site-c", Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d",
 		}})
 	for name, c := range map[string]struct {
-		filter store.CaseFilter
+		filter casedb.CaseFilter
 		want   []string
 	}{
-		"all":              {store.CaseFilter{}, []string{offered, low, closed}},
-		"second page":      {store.CaseFilter{Page: federation.Page{Skip: 1, Limit: 1}}, []string{low}},
-		"open":             {store.CaseFilter{Closed: new(false)}, []string{offered, low}},
-		"text":             {store.CaseFilter{Text: "äRGER 100%"}, []string{low}},
-		"escaped text":     {store.CaseFilter{Text: "B%n"}, nil},
-		"offered":          {store.CaseFilter{OfferedTo: "site-c"}, []string{offered}},
-		"participant":      {store.CaseFilter{Site: "site-b"}, []string{low}},
-		"part of the site": {store.CaseFilter{Site: "site"}, nil},
-		"owner":            {store.CaseFilter{Owner: "site-b"}, nil},
-		"severity":         {store.CaseFilter{Severity: federation.Critical}, []string{closed}},
-		"alert":            {store.CaseFilter{Alert: federation.AboutOf(dbtest.Own.ID, alert)}, []string{low}},
+		"all":              {casedb.CaseFilter{}, []string{offered, low, closed}},
+		"second page":      {casedb.CaseFilter{Page: federation.Page{Skip: 1, Limit: 1}}, []string{low}},
+		"open":             {casedb.CaseFilter{Closed: new(false)}, []string{offered, low}},
+		"text":             {casedb.CaseFilter{Text: "äRGER 100%"}, []string{low}},
+		"escaped text":     {casedb.CaseFilter{Text: "B%n"}, nil},
+		"offered":          {casedb.CaseFilter{OfferedTo: "site-c"}, []string{offered}},
+		"participant":      {casedb.CaseFilter{Site: "site-b"}, []string{low}},
+		"part of the site": {casedb.CaseFilter{Site: "site"}, nil},
+		"owner":            {casedb.CaseFilter{Owner: "site-b"}, nil},
+		"severity":         {casedb.CaseFilter{Severity: federation.Critical}, []string{closed}},
+		"alert":            {casedb.CaseFilter{Alert: federation.AboutOf(dbtest.Own.ID, alert)}, []string{low}},
 	} {
 		var got []string
 		list := dbtest.Must(s.Cases(t.Context(), c.filter))(t)
@@ -71,18 +72,18 @@ func casesAreListedInOrder(t *testing.T, f dbtest.Fixture) {
 func casesAreSelectedByPerson(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	const ana = `Ana <"O'Neil?">`
-	task := func(person string, done bool) store.NewEntry {
-		return store.NewEntry{Kind: federation.EntryTask,
+	task := func(person string, done bool) logdb.NewEntry {
+		return logdb.NewEntry{Kind: federation.EntryTask,
 			Body: federation.TaskBody{Task: dbtest.NewID(t), Text: ana + `\u0000`, Person: person, Done: done}}
 	}
-	assigned := dbtest.OpenCase(t, s, dbtest.OpenedAs("assigned", federation.High), store.NewEntry{
+	assigned := dbtest.OpenCase(t, s, dbtest.OpenedAs("assigned", federation.High), logdb.NewEntry{
 		Kind: federation.EntryChanged, Body: federation.ChangedBody{Severity: new(federation.High), Assignee: new(ana)},
 	})
 	open := dbtest.OpenCase(t, s, dbtest.OpenedAs("open task", federation.Low), task("Jon", true), task(ana, false))
 	dbtest.OpenCase(t, s, dbtest.OpenedAs("finished task", federation.Low), task(ana, true), task(ana+"a", false))
 	dbtest.OpenCase(t, s, dbtest.OpenedAs(ana, federation.Low))
 	var got []string
-	for _, c := range dbtest.Must(s.Cases(t.Context(), store.CaseFilter{Person: strings.ToUpper(ana)}))(t).Items {
+	for _, c := range dbtest.Must(s.Cases(t.Context(), casedb.CaseFilter{Person: strings.ToUpper(ana)}))(t).Items {
 		got = append(got, c.ID)
 	}
 	dbtest.Equal(t, "cases", got, []string{assigned, open})
@@ -113,7 +114,7 @@ func oldClosedCasesAreDeleted(t *testing.T, f dbtest.Fixture) {
 		dbtest.NoteOnCase("done"))
 	dbtest.Equal(t, "deleted too early", dbtest.Must(s.DeleteClosedCases(t.Context(), dbtest.T0, 10))(t), 0)
 	dbtest.Equal(t, "deleted", dbtest.Must(s.DeleteClosedCases(t.Context(), dbtest.After(time.Second), 10))(t), 1)
-	list := dbtest.Must(s.Cases(t.Context(), store.CaseFilter{}))(t)
+	list := dbtest.Must(s.Cases(t.Context(), casedb.CaseFilter{}))(t)
 	if list.Total != 1 || list.Items[0].ID != open {
 		t.Errorf("the remaining cases are %+v", list)
 	}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -23,7 +25,7 @@ func originObeysOnlyPermittedRequests(t *testing.T, f dbtest.Fixture) {
 		}
 		if inOwnCase {
 			caseID = dbtest.OpenCase(t, s, dbtest.OpenedAs(title, severity), dbtest.Invited("site-b"),
-				store.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(own, a))(t)},
+				logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(own, a))(t)},
 				dbtest.ClosedCase(true))
 		}
 		entries = append(entries, federation.Entry{
@@ -55,7 +57,7 @@ func originObeysOnlyPermittedRequests(t *testing.T, f dbtest.Fixture) {
 // closeRequested is DecideClosures for single alerts, at a site for which no peer covers.
 func closeRequested(ctx context.Context, s *store.Store, own federation.SiteID, gates federation.Gates,
 	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
-	settings := store.Deciding{Own: own, Closers: assignment.AnyPeer, Gates: gates, At: dbtest.T0}
+	settings := casedb.Deciding{Own: own, Closers: assignment.AnyPeer, Gates: gates, At: dbtest.T0}
 	_, err := s.DecideClosures(ctx, settings, 1, func(c assignment.Closure) error {
 		return closeAlert(c.Request, c.Alerts[0], c.To)
 	})

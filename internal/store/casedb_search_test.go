@@ -4,8 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -16,11 +17,11 @@ func casesAreFoundByTextsAndValues(t *testing.T, f dbtest.Fixture) {
 	if _, _, err := s.RaiseAlert(ctx, stored, nil); err != nil {
 		t.Fatal(err)
 	}
-	adding := func(a federation.Alert) store.NewEntry {
-		return store.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, a))(t)}
+	adding := func(a federation.Alert) logdb.NewEntry {
+		return logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, a))(t)}
 	}
-	value := func(kind, text string) store.NewEntry {
-		return store.NewEntry{ID: dbtest.NewID(t), Kind: federation.EntryNote, Body: federation.ValueNoteBody{
+	value := func(kind, text string) logdb.NewEntry {
+		return logdb.NewEntry{ID: dbtest.NewID(t), Kind: federation.EntryNote, Body: federation.ValueNoteBody{
 			Adds: &federation.CaseValue{Type: kind, Value: text}, NoteBody: federation.NoteBody{Text: text},
 		}}
 	}
@@ -29,9 +30,9 @@ func casesAreFoundByTextsAndValues(t *testing.T, f dbtest.Fixture) {
 		dbtest.NoteOnCase(`Ran C:\Tools\Mimikatz, sent to 198.51.100[.]77.`))
 	two := dbtest.OpenCase(t, s, dbtest.OpenedAs("Two", federation.Low), value("domain", "c2.evil.com"),
 		value("ip", "192.0.2.9"), value("ip", "203.0.113.0/24"), removed,
-		store.NewEntry{Kind: federation.EntryNote, Body: federation.ValueNoteBody{Removes: removed.ID}},
-		store.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Summary: new("Große Übung")}})
-	list := func(f store.CaseFilter) (ids []string) {
+		logdb.NewEntry{Kind: federation.EntryNote, Body: federation.ValueNoteBody{Removes: removed.ID}},
+		logdb.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Summary: new("Große Übung")}})
+	list := func(f casedb.CaseFilter) (ids []string) {
 		for _, c := range dbtest.Must(s.Cases(ctx, f))(t).Items {
 			ids = append(ids, c.ID)
 		}
@@ -44,10 +45,10 @@ func casesAreFoundByTextsAndValues(t *testing.T, f dbtest.Fixture) {
 		"worm,übung": {one, two}, "worm übung": nil, "evil -worm": {two}, `C:\Tools`: {one}, "mimikatz, sent": {one},
 		"203.0.113.44": {two}, "203.0.114.44": nil, "severity:high": nil,
 	} {
-		dbtest.Equal(t, text, list(store.CaseFilter{Text: text}), want)
+		dbtest.Equal(t, text, list(casedb.CaseFilter{Text: text}), want)
 	}
-	dbtest.Equal(t, "second page", list(store.CaseFilter{Text: "evil", Page: federation.Page{Skip: 1}}), []string{two})
-	dbtest.Equal(t, "end of the ID", list(store.CaseFilter{IDEnd: strings.ToUpper(one[28:])}), []string{one})
+	dbtest.Equal(t, "second page", list(casedb.CaseFilter{Text: "evil", Page: federation.Page{Skip: 1}}), []string{two})
+	dbtest.Equal(t, "end of the ID", list(casedb.CaseFilter{IDEnd: strings.ToUpper(one[28:])}), []string{one})
 	for text, want := range map[string]int{
 		"203.0.113.44": 1, "198.51.100.77": 1, "198.51.100.7": 0, "evil.com": 2, "mimikatz": 1,
 	} {

@@ -12,10 +12,10 @@ import (
 	"github.com/uptrace/bun"
 	"pgregory.net/rapid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -122,15 +122,15 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 		ok, n = !c.Closed && !c.Participates(to), dbtest.Invited(to)
 	case "offer":
 		ok = isOwner && !isOpen && !c.Closed && to != site
-		n = store.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
+		n = logdb.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
 			To: to, Term: c.Term, Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d",
 		}}
 	case "withdraw":
-		ok, n = isOwner && isOpen && !c.Offer.Withdrawn, store.NewEntry{Kind: federation.EntryWithdrawn, Body: answer}
+		ok, n = isOwner && isOpen && !c.Offer.Withdrawn, logdb.NewEntry{Kind: federation.EntryWithdrawn, Body: answer}
 	case "accept":
-		ok, n = isOffered, store.NewEntry{Kind: federation.EntryAccepted, Body: answer}
+		ok, n = isOffered, logdb.NewEntry{Kind: federation.EntryAccepted, Body: answer}
 	case "reject":
-		ok, n = isOffered, store.NewEntry{Kind: federation.EntryRejected, Body: answer}
+		ok, n = isOffered, logdb.NewEntry{Kind: federation.EntryRejected, Body: answer}
 	case "forget":
 		if ok = isOwner && isOpen; ok {
 			s := m.sites[site].Store
@@ -144,7 +144,7 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	case "close", "reopen":
 		isClosing := action == "close"
 		ok = isOwner && c.Closed != isClosing && (!isClosing || !isOpen || c.Offer.Withdrawn)
-		n = store.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Term: c.Term, Closed: &isClosing}}
+		n = logdb.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Term: c.Term, Closed: &isClosing}}
 	default:
 		m.t.Fatalf("unknown action %q", action)
 	}
@@ -386,7 +386,7 @@ func siteWithLostInvitationGetsNoFurtherEntries(t *testing.T, f dbtest.Fixture) 
 	backup := m.backup("a")
 	m.act("a", "invite", "b", id)
 	const oneEntry = 1 // a page has at least one, whatever its limit
-	page := dbtest.Must(m.sites["a"].Store.EntriesFor(t.Context(), "a", "b", store.EntriesRequest{}, federation.Gate{},
+	page := dbtest.Must(m.sites["a"].Store.EntriesFor(t.Context(), "a", "b", logsync.EntriesRequest{}, federation.Gate{},
 		m.now, oneEntry, signEntry))(t)
 	dbtest.Must(m.sites["b"].Store.StoreEntries(t.Context(), "b", "a", 0, page, m.now,
 		func(federation.Entry, int64) error { return nil }))(t)
@@ -413,7 +413,7 @@ func rebuiltSiteGetsNoFileOfFormerCase(t *testing.T, f dbtest.Fixture) {
 	if err := dbtest.Upload(t, s, dbtest.NewID(t), data, sum, dbtest.T0); err != nil {
 		t.Fatal(err)
 	}
-	dbtest.Must(dbtest.WriteCase(ctx, s, "a", id, "", store.NewEntry{
+	dbtest.Must(dbtest.WriteCase(ctx, s, "a", id, "", logdb.NewEntry{
 		Kind: federation.EntryEvidence, Body: federation.EvidenceBody{Name: "memory.dmp", SHA256: sum, Size: 9},
 	}))(t)
 	may := func() bool { return dbtest.Must(s.MayShareFile(ctx, "a", "b", federation.Gate{}, sum))(t) }
@@ -440,6 +440,6 @@ func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f dbtest.Fixture) {
 	m.act("a", "reopen", "", id)
 	m.heal()
 	dbtest.Equal(t, "entries at site b", m.entryIDs("b", id), m.entryIDs("a", id))
-	found := dbtest.Must(m.sites["b"].Store.Cases(t.Context(), store.CaseFilter{Closed: new(false)}))(t)
+	found := dbtest.Must(m.sites["b"].Store.Cases(t.Context(), casedb.CaseFilter{Closed: new(false)}))(t)
 	dbtest.Equal(t, "open cases at site b", found.Total, 1)
 }

@@ -4,8 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -28,8 +29,8 @@ func deliveriesAreCountedAlikeAtBothSites(t *testing.T, f dbtest.Fixture) {
 	}
 	publish := func(a federation.Alert, version int, sequence uint64) {
 		t.Helper()
-		q := store.Queued{Outgoing: store.Outgoing{AlertID: a.ID, Version: version}}
-		dbtest.Must(origin.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: q, Sequence: sequence}}))(t)
+		q := outboxdb.Queued{Outgoing: outboxdb.Outgoing{AlertID: a.ID, Version: version}}
+		dbtest.Must(origin.Published(t.Context(), dbtest.T0, []outboxdb.Confirmed{{Queued: q, Sequence: sequence}}))(t)
 	}
 	raise("older", federation.High, "", dbtest.T0.Add(-time.Hour))
 	raise("restricted", federation.High, federation.TLPRed, dbtest.After(time.Minute))
@@ -51,12 +52,12 @@ func deliveriesAreCountedAlikeAtBothSites(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.Equal(t, "shareable", sum, map[federation.Severity]int{federation.High: 3, low.Severity: 1})
 	dbtest.Equal(t, "withheld", withheld, 1)
-	dbtest.Equal(t, "pending", dbtest.Must(origin.CountUnacknowledged(t.Context(), since, store.Acknowledged{
+	dbtest.Equal(t, "pending", dbtest.Must(origin.CountUnacknowledged(t.Context(), since, deliverydb.Acknowledged{
 		Severities: []federation.Severity{federation.High}, Sequence: 2, Recipients: []federation.SiteID{"", "site-b"},
 	}))(t),
-		[]store.SharedGroup{{SharedSeverity: federation.High, TLP: federation.TLPAmber, Source: "edr", Alerts: 1}})
+		[]deliverydb.SharedGroup{{SharedSeverity: federation.High, TLP: federation.TLPAmber, Source: "edr", Alerts: 1}})
 	if err := origin.RecordPeerRejections(t.Context(),
-		[]store.PeerRejection{{Peer: "site-b", Sequence: 2, PublishedAt: dbtest.After(time.Minute), Subject: "s",
+		[]deliverydb.PeerRejection{{Peer: "site-b", Sequence: 2, PublishedAt: dbtest.After(time.Minute), Subject: "s",
 			AlertID: rejected.ID, At: dbtest.After(time.Minute)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -66,11 +67,11 @@ func deliveriesAreCountedAlikeAtBothSites(t *testing.T, f dbtest.Fixture) {
 	there := federation.Share(changed, dbtest.Own).Received(dbtest.NewID(t), dbtest.After(time.Hour))
 	old := federation.Share(federation.NewAlert{Title: "old", Severity: federation.High, Source: "edr"}.Alert("old",
 		dbtest.T0.Add(-time.Hour)), dbtest.Own).Received(dbtest.NewID(t), dbtest.After(time.Hour))
-	dbtest.Must(receiver.ReceiveAlerts(t.Context(), []federation.Alert{there, old}, nil, store.RejectedAlert{
+	dbtest.Must(receiver.ReceiveAlerts(t.Context(), []federation.Alert{there, old}, nil, deliverydb.RejectedAlert{
 		OriginSite: dbtest.Own.ID, OriginID: rejected.ID, Version: 1, RaisedAt: rejected.CreatedAt,
 		At: dbtest.After(time.Hour),
 	}))(t)
 	dbtest.Equal(t, "at the receiver",
 		dbtest.Must(receiver.CountReceived(t.Context(), since, []federation.SiteID{dbtest.Own.ID, "site-c"}))(t),
-		map[federation.SiteID]store.ReceivedCount{dbtest.Own.ID: {Stored: 1, Rejected: 1}})
+		map[federation.SiteID]deliverydb.ReceivedCount{dbtest.Own.ID: {Stored: 1, Rejected: 1}})
 }

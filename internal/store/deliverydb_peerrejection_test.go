@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,8 +17,8 @@ func TestPeerrejectionOnEveryDatabase(t *testing.T) {
 	)
 }
 
-func refusalOf(peer federation.SiteID, sequence uint64, alertID string) store.PeerRejection {
-	return store.PeerRejection{
+func refusalOf(peer federation.SiteID, sequence uint64, alertID string) deliverydb.PeerRejection {
+	return deliverydb.PeerRejection{
 		Peer: peer, Sequence: sequence, PublishedAt: dbtest.After(time.Duration(sequence) * time.Second),
 		Subject: "alerts.high", AlertID: alertID, Reason: "no: " + alertID, At: dbtest.After(time.Minute),
 	}
@@ -26,24 +26,24 @@ func refusalOf(peer federation.SiteID, sequence uint64, alertID string) store.Pe
 
 func peerRejectionIsStoredOnce(t *testing.T, f dbtest.Fixture) {
 	replicas := f.Replicas(t, 4)
-	first, other, lost := refusalOf("site-b", 3, "one"), refusalOf("site-c", 3, "one"), store.PeerRejection{
+	first, other, lost := refusalOf("site-b", 3, "one"), refusalOf("site-c", 3, "one"), deliverydb.PeerRejection{
 		Peer: "site-b", Sequence: 4, Reason: "?", At: dbtest.T0,
 	}
 	dbtest.AtOnce(t, len(replicas), func(i int) (any, error) {
-		return nil, replicas[i].RecordPeerRejections(t.Context(), []store.PeerRejection{first, other, lost})
+		return nil, replicas[i].RecordPeerRejections(t.Context(), []deliverydb.PeerRejection{first, other, lost})
 	})
 	s := replicas[0]
 	again := first
 	again.Reason, again.At = "reported again", dbtest.After(time.Hour)
-	if err := s.RecordPeerRejections(t.Context(), []store.PeerRejection{again}); err != nil {
+	if err := s.RecordPeerRejections(t.Context(), []deliverydb.PeerRejection{again}); err != nil {
 		t.Fatal(err)
 	}
 	dbtest.Equal(t, "rejections of one alert", dbtest.Must(s.PeerRejections(t.Context(), "one", 3))(t),
-		[]store.PeerRejection{first, other})
+		[]deliverydb.PeerRejection{first, other})
 	dbtest.Equal(t, "rejections since it was shared again", dbtest.Must(s.PeerRejections(t.Context(), "one", 5))(t),
-		[]store.PeerRejection{})
+		[]deliverydb.PeerRejection{})
 	dbtest.Equal(t, "rejections of a deleted message", dbtest.Must(s.PeerRejections(t.Context(), "", 4))(t),
-		[]store.PeerRejection{lost})
+		[]deliverydb.PeerRejection{lost})
 }
 
 func countPeerRejectionsSelectsStreamPart(t *testing.T, f dbtest.Fixture) {
@@ -51,28 +51,28 @@ func countPeerRejectionsSelectsStreamPart(t *testing.T, f dbtest.Fixture) {
 	low := refusalOf("site-b", 4, "low")
 	low.Subject = "alerts.low"
 	if err := s.RecordPeerRejections(t.Context(),
-		[]store.PeerRejection{refusalOf("site-b", 2, "a"), refusalOf("site-b", 3, "b"), low, refusalOf("site-c", 3, "b"),
+		[]deliverydb.PeerRejection{refusalOf("site-b", 2, "a"), refusalOf("site-b", 3, "b"), low, refusalOf("site-c", 3, "b"),
 			{Peer: "site-b", Sequence: 3, Reason: "?", At: dbtest.T0}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
 		what string
-		held store.StreamPart
+		held deliverydb.StreamPart
 		want int
 	}{
 		{
-			"the whole stream", store.StreamPart{
+			"the whole stream", deliverydb.StreamPart{
 				Subjects: []string{"alerts.high", "alerts.low"}, First: 1, Last: 9, Since: dbtest.T0,
 			}, 3,
 		},
-		{"one subject", store.StreamPart{Subjects: []string{"alerts.low"}, First: 1, Last: 9, Since: dbtest.T0}, 1},
-		{"no subject", store.StreamPart{Subjects: nil, First: 1, Last: 9, Since: dbtest.T0}, 0},
+		{"one subject", deliverydb.StreamPart{Subjects: []string{"alerts.low"}, First: 1, Last: 9, Since: dbtest.T0}, 1},
+		{"no subject", deliverydb.StreamPart{Subjects: nil, First: 1, Last: 9, Since: dbtest.T0}, 0},
 		{
-			"without the first two", store.StreamPart{Subjects: []string{"alerts.high"}, First: 3, Last: 9, Since: dbtest.T0}, 1,
+			"without the first two", deliverydb.StreamPart{Subjects: []string{"alerts.high"}, First: 3, Last: 9, Since: dbtest.T0}, 1,
 		},
-		{"up to the second", store.StreamPart{Subjects: []string{"alerts.high"}, First: 1, Last: 2, Since: dbtest.T0}, 1},
+		{"up to the second", deliverydb.StreamPart{Subjects: []string{"alerts.high"}, First: 1, Last: 2, Since: dbtest.T0}, 1},
 		{
-			"a new stream", store.StreamPart{
+			"a new stream", deliverydb.StreamPart{
 				Subjects: []string{"alerts.high"}, First: 1, Last: 9, Since: dbtest.After(time.Hour),
 			}, 0,
 		},
@@ -84,15 +84,15 @@ func countPeerRejectionsSelectsStreamPart(t *testing.T, f dbtest.Fixture) {
 func oldPeerRejectionsAreDeleted(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	old, young := refusalOf("site-b", 1, "old"), refusalOf("site-b", 2, "young")
-	young.At = old.At.Add(store.PeerRejectionAge)
-	for _, r := range []store.PeerRejection{old, young} {
-		if err := s.RecordPeerRejections(t.Context(), []store.PeerRejection{r}); err != nil {
+	young.At = old.At.Add(deliverydb.PeerRejectionAge)
+	for _, r := range []deliverydb.PeerRejection{old, young} {
+		if err := s.RecordPeerRejections(t.Context(), []deliverydb.PeerRejection{r}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	dbtest.Equal(t, "at the limit", len(dbtest.Must(s.PeerRejections(t.Context(), "old", 1))(t)), 1)
 	young.Sequence, young.At = 3, young.At.Add(time.Microsecond)
-	if err := s.RecordPeerRejections(t.Context(), []store.PeerRejection{young}); err != nil {
+	if err := s.RecordPeerRejections(t.Context(), []deliverydb.PeerRejection{young}); err != nil {
 		t.Fatal(err)
 	}
 	dbtest.Equal(t, "past the limit", len(dbtest.Must(s.PeerRejections(t.Context(), "old", 1))(t)), 0)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -91,25 +93,25 @@ func reconciledAlertsAreReadInOrder(t *testing.T, f dbtest.Fixture) {
 	span.Until = dbtest.After(time.Second)
 	dbtest.Equal(t, "received, after a mark", received(span, 9), held[:1])
 	dbtest.Equal(t, "by id", dbtest.Must(s.ReceivedVersions(t.Context(), "site-b", []string{"b", "Z", "unknown"}))(t),
-		map[string]store.ReceivedVersion{"b": {Version: 2}, "Z": {Version: 1}})
+		map[string]deliverydb.ReceivedVersion{"b": {Version: 2}, "Z": {Version: 1}})
 	dbtest.Equal(t, "of another site", dbtest.Must(s.ReceivedVersions(t.Context(), "site-c", []string{"b"}))(t),
-		map[string]store.ReceivedVersion{})
+		map[string]deliverydb.ReceivedVersion{})
 	dbtest.Equal(t, "none", dbtest.Must(s.ReceivedVersions(t.Context(), "site-b", nil))(t),
-		map[string]store.ReceivedVersion{})
+		map[string]deliverydb.ReceivedVersion{})
 	dbtest.Must(0, s.SaveRejectedAlerts(t.Context(),
-		store.RejectedAlert{
-			OriginSite: "site-b", OriginID: "b", Version: 3, Rule: store.RuleDeadLetter, Reason: "too new",
+		deliverydb.RejectedAlert{
+			OriginSite: "site-b", OriginID: "b", Version: 3, Rule: deliverydb.RuleDeadLetter, Reason: "too new",
 			RaisedAt: held[0].RaisedAt, At: dbtest.T0,
 		},
-		store.RejectedAlert{
+		deliverydb.RejectedAlert{
 			OriginSite: "site-b", OriginID: "Z", Version: 2, Rule: federation.RuleMinSeverity,
 			Reason: "recorded while it was being stored", RaisedAt: held[1].RaisedAt, At: dbtest.T0,
 		},
-		store.RejectedAlert{
+		deliverydb.RejectedAlert{
 			OriginSite: "site-b", OriginID: "r", Version: 1, Reason: "not wanted", RaisedAt: dbtest.T0, At: dbtest.T0,
 		}))(t)
 	dbtest.Equal(t, "with rejected alerts",
-		dbtest.Must(s.ReceivedVersions(t.Context(), "site-b", []string{"b", "Z", "r"}))(t), map[string]store.ReceivedVersion{
+		dbtest.Must(s.ReceivedVersions(t.Context(), "site-b", []string{"b", "Z", "r"}))(t), map[string]deliverydb.ReceivedVersion{
 			"b": {Version: 3, Rejected: true, Reason: "too new"}, "Z": {Version: 1}, "r": {
 				Version: 1, Rejected: true, Reason: "not wanted",
 			},
@@ -140,7 +142,7 @@ func sharedAlertsAreCountedSinceTime(t *testing.T, f dbtest.Fixture) {
 			t.Fatal(err)
 		}
 		if i == 3 {
-			none := func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }
+			none := func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }
 			if _, err := s.UpdateAlert(t.Context(), "", raised.ID, federation.AlertPatch{Retraction: "a test"},
 				dbtest.After(time.Hour), none); err != nil {
 				t.Fatal(err)
@@ -182,8 +184,8 @@ func sharedAlertsAreCountedSinceTime(t *testing.T, f dbtest.Fixture) {
 func resend(t *testing.T, s *store.Store, at time.Time, ids ...string) []string {
 	t.Helper()
 	dbtest.ClearOutbox(t, s)
-	n := dbtest.Must(s.Resend(t.Context(), "site-b", ids, at, func(a federation.Alert) (store.Outgoing, bool, error) {
-		return store.Outgoing{MsgID: fmt.Sprintf("%s/%d", a.Title, a.Version), AlertID: a.ID, Version: a.Version,
+	n := dbtest.Must(s.Resend(t.Context(), "site-b", ids, at, func(a federation.Alert) (outboxdb.Outgoing, bool, error) {
+		return outboxdb.Outgoing{MsgID: fmt.Sprintf("%s/%d", a.Title, a.Version), AlertID: a.ID, Version: a.Version,
 			Peer: "site-b"}, a.Title != "kept", nil
 	}))(t)
 	sent := dbtest.Messages(t, s)
@@ -218,8 +220,8 @@ func resendsBecomeLessFrequent(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "the next version", resend(t, s, dbtest.After(151*time.Second), a.ID), []string{"a/2"})
 	dbtest.Equal(t, "the next version after 30 s", resend(t, s, dbtest.After(181*time.Second), a.ID), []string{"a/2"})
 	n := dbtest.Must(s.Resend(t.Context(), "site-c", []string{a.ID}, dbtest.After(181*time.Second),
-		func(a federation.Alert) (store.Outgoing, bool, error) {
-			return store.Outgoing{AlertID: a.ID, Version: a.Version}, true, nil
+		func(a federation.Alert) (outboxdb.Outgoing, bool, error) {
+			return outboxdb.Outgoing{AlertID: a.ID, Version: a.Version}, true, nil
 		}))(t)
 	dbtest.Equal(t, "another peer", n, 1)
 	if err := s.ForgetResends(t.Context(), dbtest.After(30*time.Second)); err != nil {
@@ -243,8 +245,8 @@ func concurrentResendsSendEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 		total := 0
 		for _, n := range dbtest.AtOnce(t, 6, func(i int) (int, error) {
 			return stores[i%2].Resend(t.Context(), "site-b", ids, dbtest.After(time.Duration(round)*time.Minute),
-				func(a federation.Alert) (store.Outgoing, bool, error) {
-					return store.Outgoing{AlertID: a.ID, Version: a.Version}, true, nil
+				func(a federation.Alert) (outboxdb.Outgoing, bool, error) {
+					return outboxdb.Outgoing{AlertID: a.ID, Version: a.Version}, true, nil
 				})
 		}) {
 			total += n
@@ -257,10 +259,10 @@ func concurrentResendsSendEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 
 func lastReconciliationIsStored(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	found := func() map[store.PeerDirection]federation.Reconciliation {
+	found := func() map[deliverydb.PeerDirection]federation.Reconciliation {
 		return dbtest.Must(s.Reconciliations(t.Context()))(t)
 	}
-	dbtest.Equal(t, "at first", found(), map[store.PeerDirection]federation.Reconciliation{})
+	dbtest.Equal(t, "at first", found(), map[deliverydb.PeerDirection]federation.Reconciliation{})
 	r := federation.Reconciliation{
 		At: dbtest.T0, From: dbtest.After(-time.Hour), Until: dbtest.After(-time.Second), Compared: 9, Lost: 1, Resent: 2,
 		Pending: 3, Duplicated: 4, Refused: 5, Extra: 6,
@@ -281,7 +283,7 @@ func lastReconciliationIsStored(t *testing.T, f dbtest.Fixture) {
 		}
 	}
 	r.MissingSince = r.Until
-	if diff := cmp.Diff(map[store.PeerDirection]federation.Reconciliation{{Peer: "site-b",
+	if diff := cmp.Diff(map[deliverydb.PeerDirection]federation.Reconciliation{{Peer: "site-b",
 		Direction: federation.Inbound}: r, {Peer: "site-b", Direction: federation.Outbound}: next}, found()); diff != "" {
 		t.Error(diff)
 	}
@@ -297,7 +299,7 @@ func lastReconciliationIsStored(t *testing.T, f dbtest.Fixture) {
 			federation.Reconciliation{At: until, From: dbtest.T0, Until: until, Lost: c.lost, Pending: c.pending}); err != nil {
 			t.Fatal(err)
 		}
-		if since := found()[store.PeerDirection{Peer: "site-b",
+		if since := found()[deliverydb.PeerDirection{Peer: "site-b",
 			Direction: federation.Outbound}].MissingSince; !since.Equal(c.since) {
 			t.Errorf("with %d lost and %d pending in minute %d MissingSince is %s, want %s", c.lost, c.pending,
 				i+2, since, c.since)
@@ -317,7 +319,7 @@ func concurrentShortReconciliationKeepsMissingAlerts(t *testing.T, f dbtest.Fixt
 			t.Fatal(err)
 		}
 		all := dbtest.Must(s.Reconciliations(t.Context()))(t)
-		return all[store.PeerDirection{Peer: "site-b", Direction: federation.Inbound}].Pending
+		return all[deliverydb.PeerDirection{Peer: "site-b", Direction: federation.Inbound}].Pending
 	}
 	record(0, dbtest.Day, 1)
 	dbtest.Equal(t, "after a short one at the same time", record(time.Second, time.Hour, 0), 1)

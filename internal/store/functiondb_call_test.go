@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -26,11 +27,11 @@ func must[T any](v T, err error) func(*testing.T) T {
 }
 
 // queued adds the function f, and a call for the alert "a".
-func queued(t *testing.T, s *store.Store) store.Call {
+func queued(t *testing.T, s *store.Store) functiondb.Call {
 	t.Helper()
 	must(s.SaveFunction(t.Context(), federation.OwnFunction{Name: "f", EverySeconds: 60}, dbtest.T0))(t)
-	c := store.Call{ID: "1", Function: "f", AlertID: "a", Event: federation.FunctionEvent{Type: federation.EventAlertCreated}}
-	must(s.AddCalls(t.Context(), []store.Call{c}, dbtest.T0))(t)
+	c := functiondb.Call{ID: "1", Function: "f", AlertID: "a", Event: federation.FunctionEvent{Type: federation.EventAlertCreated}}
+	must(s.AddCalls(t.Context(), []functiondb.Call{c}, dbtest.T0))(t)
 	return c
 }
 
@@ -38,10 +39,10 @@ func onlyFirstResultOfCallIsStored(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	c := queued(t, s)
 	for _, team := range []string{"first", "second"} {
-		a := store.Attempt{Call: c, State: federation.CallSucceeded}
+		a := functiondb.Attempt{Call: c, State: federation.CallSucceeded}
 		a.Result.Fields = federation.ResultFields{"team": team}
-		must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []store.Attempt{a, a}, dbtest.T0))(t)
-		if n := must(s.AddCalls(t.Context(), []store.Call{c}, dbtest.T0))(t); n != 0 {
+		must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []functiondb.Attempt{a, a}, dbtest.T0))(t)
+		if n := must(s.AddCalls(t.Context(), []functiondb.Call{c}, dbtest.T0))(t); n != 0 {
 			t.Error("a repeated event has added a call")
 		}
 	}
@@ -55,7 +56,7 @@ func expiredCallsAreCountedAndLaterDeleted(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	later := dbtest.After(time.Hour)
 	queued(t, s)
-	must(s.AddCalls(t.Context(), []store.Call{{ID: "2", Function: "f"}}, later))(t)
+	must(s.AddCalls(t.Context(), []functiondb.Call{{ID: "2", Function: "f"}}, later))(t)
 	must(s.ExpireCalls(t.Context(), "f", later, later))(t)
 	status := must(s.FunctionStatuses(t.Context(), later))(t)[0]
 	if status.Expired != 1 || status.Waiting != 1 || !status.WaitingSince.Equal(later) || status.LastExpiredAt == nil {
@@ -85,12 +86,12 @@ func scheduleHasAtMostOneWaitingCall(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	queued(t, s)
 	for i, id := range []string{"2", "3"} {
-		c := store.Call{ID: id, Function: "f", Event: federation.FunctionEvent{Type: federation.EventSchedule}}
+		c := functiondb.Call{ID: id, Function: "f", Event: federation.FunctionEvent{Type: federation.EventSchedule}}
 		if isAdded := must(s.AddScheduledCall(t.Context(), c, dbtest.After(time.Duration(i)*time.Hour)))(t); isAdded != (i == 0) {
 			t.Errorf("call %s: added is %v", id, isAdded)
 		}
 	}
-	must(0, s.RepeatCall(t.Context(), store.Call{ID: "4", Function: "f", Event: federation.FunctionEvent{Type: federation.EventSchedule}},
+	must(0, s.RepeatCall(t.Context(), functiondb.Call{ID: "4", Function: "f", Event: federation.FunctionEvent{Type: federation.EventSchedule}},
 		dbtest.T0))(t)
 	if due := must(s.DueCalls(t.Context(), "f", dbtest.After(time.Hour), []string{"1"}, 10))(t); len(due) != 1 {
 		t.Errorf("after the retry of a dead letter, the schedule has the calls %+v", due)
@@ -102,12 +103,12 @@ func scheduleHasAtMostOneWaitingCall(t *testing.T, f dbtest.Fixture) {
 
 func emptyResultReplacesEarlierOne(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	first := store.Attempt{Call: queued(t, s), State: federation.CallSucceeded}
+	first := functiondb.Attempt{Call: queued(t, s), State: federation.CallSucceeded}
 	second := first
 	first.Result.Verdicts, second.Call.ID = []federation.Verdict{{Value: "a", Level: federation.VerdictMalicious}}, "2"
-	must(s.AddCalls(t.Context(), []store.Call{second.Call}, dbtest.T0))(t)
-	for i, a := range []store.Attempt{first, second} {
-		must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []store.Attempt{a}, dbtest.T0))(t)
+	must(s.AddCalls(t.Context(), []functiondb.Call{second.Call}, dbtest.T0))(t)
+	for i, a := range []functiondb.Attempt{first, second} {
+		must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []functiondb.Attempt{a}, dbtest.T0))(t)
 		if got := must(s.ResultsOf(t.Context(), "a"))(t); len(got) != 1-i || must(s.IsCurrent(t.Context(), a.Call))(t) {
 			t.Errorf("after attempt %d, the call is current or the results are %+v", i, got)
 		}
@@ -128,9 +129,9 @@ func addedTriggerIgnoresEarlierEvents(t *testing.T, f dbtest.Fixture) {
 
 func rejectedCallOnDemandLeavesFunctionSound(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	a := store.Attempt{Call: queued(t, s), State: federation.CallFailed, Error: "select an address", Rejected: true}
+	a := functiondb.Attempt{Call: queued(t, s), State: federation.CallFailed, Error: "select an address", Rejected: true}
 	a.Call.Event.Type = federation.EventDemand
-	must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []store.Attempt{a}, dbtest.T0))(t)
+	must(0, s.SaveAttempts(t.Context(), dbtest.Own.ID, []functiondb.Attempt{a}, dbtest.T0))(t)
 	if status := must(s.FunctionStatuses(t.Context(), dbtest.T0))(t)[0]; status.Errors != 1 || status.LastErrorAt != nil {
 		t.Errorf("the state is %+v", status)
 	}

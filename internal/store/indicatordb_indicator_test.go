@@ -10,6 +10,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -30,10 +32,10 @@ func TestIndicatorOnEveryDatabase(t *testing.T) {
 func due(t *testing.T, s *store.Store, at time.Time) []string {
 	t.Helper()
 	var values []string
-	var searched []store.SearchedIndicator
+	var searched []indicatordb.SearchedIndicator
 	for _, i := range dbtest.Must(s.DueIndicators(t.Context(), at, 10))(t) {
 		values = append(values, i.Value)
-		searched = append(searched, store.SearchedIndicator{
+		searched = append(searched, indicatordb.SearchedIndicator{
 			Indicator: i, Found: federation.Sighting{
 				Site: dbtest.Own.ID, State: federation.SearchComplete, Alerts: 1, Last: &at,
 			},
@@ -113,7 +115,7 @@ func lastEntryDecidesAboutIndicator(t *testing.T, f dbtest.Fixture) {
 	first.Reason = "again"
 	dbtest.AddIndicators(t, s, dbtest.After(2*time.Second), first)
 
-	page := dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", store.EntriesRequest{}, dbtest.EveryGate,
+	page := dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", logsync.EntriesRequest{}, dbtest.EveryGate,
 		dbtest.T0, 100_000, func(*federation.Entry) {}))(t)
 	if len(page.Entries) != 3 {
 		t.Fatalf("got %d entries, want 3", len(page.Entries))

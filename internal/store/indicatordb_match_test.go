@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -101,7 +102,7 @@ func onlyNewSightingCausesEvent(t *testing.T, f dbtest.Fixture) {
 	i := watch(t, s, "203.0.113.7")
 	for n, alerts := range []int{1, 1, 2, 1} {
 		found := federation.Sighting{Site: dbtest.Own.ID, State: federation.SearchComplete, Alerts: alerts}
-		searched := []store.SearchedIndicator{{Indicator: i, Found: found, Strictest: federation.TLPRed}}
+		searched := []indicatordb.SearchedIndicator{{Indicator: i, Found: found, Strictest: federation.TLPRed}}
 		if err := s.StoreSightings(t.Context(), dbtest.Own.ID, searched, dbtest.Days(n)); err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -36,7 +37,7 @@ var currentReader = &audience.Reader{
 // wholeLog returns all entries that a site gives to a peer.
 func wholeLog(t *testing.T, s *store.Store, own, peer federation.SiteID, r *audience.Reader) []federation.Entry {
 	t.Helper()
-	return dbtest.Must(s.EntriesFor(t.Context(), own, peer, store.EntriesRequest{Reader: r, IsCaughtUp: true},
+	return dbtest.Must(s.EntriesFor(t.Context(), own, peer, logsync.EntriesRequest{Reader: r, IsCaughtUp: true},
 		federation.Gate{}, dbtest.T0, 1<<20, func(e *federation.Entry) { e.Key, e.Signature = "key", "signature" }))(t).Entries
 }
 
@@ -44,7 +45,7 @@ func wholeLog(t *testing.T, s *store.Store, own, peer federation.SiteID, r *audi
 func storeEach(t *testing.T, s *store.Store, own federation.SiteID, entries ...federation.Entry) {
 	t.Helper()
 	for _, e := range entries {
-		dbtest.Must(s.StoreEntries(t.Context(), own, "forwarder", 0, store.EntriesPage{Entries: []federation.Entry{e}},
+		dbtest.Must(s.StoreEntries(t.Context(), own, "forwarder", 0, logsync.EntriesPage{Entries: []federation.Entry{e}},
 			dbtest.T0, func(federation.Entry, int64) error { return nil }))(t)
 	}
 }

@@ -83,8 +83,8 @@ func storedIn(t *testing.T, s *store.Store) (all stored) {
 func batchStoresSameRowsAsSingleAlerts(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	as := awkwardAlerts(t)
-	event := ofEach(func(a federation.Alert, _ store.Arrival) store.Outgoing {
-		return store.Outgoing{
+	event := ofEach(func(a federation.Alert, _ intake.Arrival) outboxdb.Outgoing {
+		return outboxdb.Outgoing{
 			Subject: a.Description, MsgID: a.ID, Priority: 3, AlertID: a.ID, Version: a.Version, Peer: "site-c",
 			Withdraws: a.ObservedAt != nil, Payload: append([]byte{0, 255, '\\'}, a.RawLog...),
 		}
@@ -98,7 +98,7 @@ func batchStoresSameRowsAsSingleAlerts(t *testing.T, f dbtest.Fixture) {
 	}
 	got := dbtest.Must(s.ReceiveAlerts(t.Context(), as, event))(t)
 	for _, arrival := range got {
-		dbtest.Equal(t, "in a batch", arrival, store.Stored)
+		dbtest.Equal(t, "in a batch", arrival, intake.Stored)
 	}
 	batch := storedIn(t, s)
 	for _, a := range as {
@@ -109,7 +109,7 @@ func batchStoresSameRowsAsSingleAlerts(t *testing.T, f dbtest.Fixture) {
 	begin()
 	for _, a := range as {
 		dbtest.Equal(t, "a single alert", dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, event))(t),
-			[]store.Arrival{store.Stored})
+			[]intake.Arrival{intake.Stored})
 	}
 	dbtest.Equal(t, "rows of single alerts", storedIn(t, s), batch)
 
@@ -142,7 +142,7 @@ func concurrentlyStoredAlertIsReportedAsReplayed(t *testing.T, f dbtest.Fixture)
 		as[i] = dbtest.Received(t, fmt.Sprint(i))
 	}
 	const theirs = intake.MinCopyRows
-	var got []store.Arrival
+	var got []intake.Arrival
 	var failure error
 	done := make(chan struct{})
 	err := dbtest.DB(s).Piped(t.Context(), "storing one of them", func(ctx context.Context, p *sqldb.Pipe) error {
@@ -172,7 +172,7 @@ func concurrentlyStoredAlertIsReportedAsReplayed(t *testing.T, f dbtest.Fixture)
 	}
 	for i, arrival := range got {
 		dbtest.Equal(t, fmt.Sprint("result of alert ", i), arrival,
-			map[bool]store.Arrival{false: store.Stored, true: store.Replayed}[i == theirs])
+			map[bool]intake.Arrival{false: intake.Stored, true: intake.Replayed}[i == theirs])
 	}
 	dbtest.Equal(t, "rows", dbtest.Must(s.ListAlerts(t.Context(), federation.AlertFilter{}))(t).Total, len(as))
 	dbtest.Equal(t, "marks", len(storedIn(t, s).Marks), len(alertdb.AllMarksOf(storedIn(t, s).Alerts)))

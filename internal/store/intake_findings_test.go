@@ -8,8 +8,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/source/sensor"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -148,7 +150,7 @@ func endOfSeriesClosesEarlierEvents(t *testing.T, f dbtest.Fixture) {
 
 func alertShowsDifferentDescriptions(t *testing.T, f dbtest.Fixture) {
 	s := newLogReader(t, f, "descriptions")
-	report := func(description string) store.StoredRecord {
+	report := func(description string) intake.StoredRecord {
 		n := dbtest.Hostile("", "ws-1", federation.High)
 		n.Description = description
 		return s.Report(n)
@@ -159,14 +161,14 @@ func alertShowsDifferentDescriptions(t *testing.T, f dbtest.Fixture) {
 	a := report("ransomware").Alert
 	dbtest.Equal(t, "descriptions", strings.Split(a.Description, "\n\nAnother record: "),
 		[]string{"probe from port 0", "probe from port 1", "probe from port 2", "ransomware"})
-	search := store.Selection{Own: dbtest.Own.ID, Query: dbtest.Must(query.ParseStored("ransomware", s.Now))(t), Time: time.Hour}
-	dbtest.Equal(t, "alerts that a search finds", dbtest.Must(s.QueryAlerts(t.Context(), search, store.PageRequest{}))(t).Total, 1)
+	search := querydb.Selection{Own: dbtest.Own.ID, Query: dbtest.Must(query.ParseStored("ransomware", s.Now))(t), Time: time.Hour}
+	dbtest.Equal(t, "alerts that a search finds", dbtest.Must(s.QueryAlerts(t.Context(), search, querydb.PageRequest{}))(t).Total, 1)
 	for words := range 30 {
 		a = report(strings.Repeat("word ", words+1)).Alert
 	}
 	dbtest.Equal(t, "further descriptions", strings.Count(a.Description, "Another record"), 19)
 	dbtest.Equal(t, "notes of omission", strings.Count(a.Description, "see their raw logs"), 1)
 
-	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseRawLog, ID: a.ID, Reason: "r"}, s.Now))(t)
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, upkeep.NewErasure{Target: federation.EraseRawLog, ID: a.ID, Reason: "r"}, s.Now))(t)
 	dbtest.Equal(t, "after the erasure of the raw logs", report("a password").Alert.Description, "probe from port 0")
 }

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -23,13 +23,13 @@ func TestAlertInvariantsHoldForRandomRecords(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		run++
 		now := dbtest.T0
-		report := func(n federation.NewAlert) store.StoredRecord {
+		report := func(n federation.NewAlert) intake.StoredRecord {
 			now = now.Add(time.Second)
 			record, err := n.Record(uuid.NewV7().String(), now)
 			if err != nil {
 				rt.Fatal(err)
 			}
-			raised, err := s.RaiseAlerts(t.Context(), dbtest.Own.ID, dbtest.EveryGate, []store.NewRecord{{Record: record}})
+			raised, err := s.RaiseAlerts(t.Context(), dbtest.Own.ID, dbtest.EveryGate, []intake.NewRecord{{Record: record}})
 			if err != nil {
 				rt.Fatal(err)
 			}

@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -26,10 +27,10 @@ func TestRaiseOnEveryDatabase(t *testing.T) {
 func duplicateReturnsFirstAlert(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	first, second := dbtest.AlertOf(t, "twice", dbtest.T0), dbtest.AlertOf(t, "twice", dbtest.After(time.Second))
-	if _, created, err := s.RaiseAlert(t.Context(), first, []store.Outgoing{{MsgID: "first"}}); err != nil || !created {
+	if _, created, err := s.RaiseAlert(t.Context(), first, []outboxdb.Outgoing{{MsgID: "first"}}); err != nil || !created {
 		t.Fatalf("created is %v, error %v", created, err)
 	}
-	got, created, err := s.RaiseAlert(t.Context(), second, []store.Outgoing{{MsgID: "second"}})
+	got, created, err := s.RaiseAlert(t.Context(), second, []outboxdb.Outgoing{{MsgID: "second"}})
 	if err != nil || created {
 		t.Fatalf("created is %v, error %v", created, err)
 	}
@@ -46,7 +47,7 @@ func concurrentDuplicatesCreateOneAlert(t *testing.T, f dbtest.Fixture) {
 	for round := range 5 {
 		answers := dbtest.AtOnce(t, 9, func(i int) (answer, error) {
 			a := dbtest.AlertOf(t, fmt.Sprint("same ", round), dbtest.T0)
-			got, created, err := stores[i%3].RaiseAlert(t.Context(), a, []store.Outgoing{{MsgID: a.ID, AlertID: a.ID}})
+			got, created, err := stores[i%3].RaiseAlert(t.Context(), a, []outboxdb.Outgoing{{MsgID: a.ID, AlertID: a.ID}})
 			if created != (got.ID == a.ID) {
 				err = fmt.Errorf("created is %v, but the alert is %s and was %s", created, got.ID, a.ID)
 			}
@@ -72,11 +73,11 @@ func batchOfAlertsIsRaised(t *testing.T, f dbtest.Fixture) {
 	there, one, double, two := dbtest.AlertOf(t, "there", dbtest.T0), dbtest.AlertOf(t, "one", dbtest.T0),
 		dbtest.AlertOf(t, "one", dbtest.After(time.Second)), dbtest.AlertOf(t, "two", dbtest.T0)
 	dbtest.Raise(t, s, dbtest.Raising(there))
-	firstEvent := store.StoredMessages(dbtest.Own.ID, there.CreatedAt, []federation.Alert{there})[0]
+	firstEvent := outboxdb.StoredMessages(dbtest.Own.ID, there.CreatedAt, []federation.Alert{there})[0]
 	again := dbtest.AlertOf(t, "there", dbtest.After(time.Minute))
 	got := dbtest.Raise(t, s, dbtest.Raising(one), dbtest.Raising(again), dbtest.Raising(double), dbtest.Raising(two))
-	secondEvent := store.StoredMessages(dbtest.Own.ID, one.CreatedAt, []federation.Alert{one, two})[0]
-	outcomes := func(all []store.StoredRecord) (is []string) {
+	secondEvent := outboxdb.StoredMessages(dbtest.Own.ID, one.CreatedAt, []federation.Alert{one, two})[0]
+	outcomes := func(all []intake.StoredRecord) (is []string) {
 		for _, r := range all {
 			is = append(is, fmt.Sprint(r.Alert.ID, " ", r.Outcome, " ", r.Alert.Occurrences))
 		}
@@ -90,7 +91,7 @@ func batchOfAlertsIsRaised(t *testing.T, f dbtest.Fixture) {
 	})
 	dbtest.Equal(t, "event", dbtest.Must(s.Outbox(t.Context(), 10))(t)[4].Payload, secondEvent.Payload)
 	dbtest.Equal(t, "trace", dbtest.Must(s.Outbox(t.Context(), 3))(t)[2].Trace, "trace of one")
-	more := dbtest.Raise(t, s, store.NewRecord{Record: federation.Record{Alert: again}})
+	more := dbtest.Raise(t, s, intake.NewRecord{Record: federation.Record{Alert: again}})
 	dbtest.Equal(t, "a third record", outcomes(more.Records), []string{there.ID + " occurrence 3"})
 	dbtest.Equal(t, "messages after it", len(dbtest.Messages(t, s)), 5)
 	dbtest.Equal(t, "no alerts", len(dbtest.Raise(t, s).Records), 0)
@@ -117,7 +118,7 @@ func concurrentBatchesCreateEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 	const alerts = 100
 	var created atomic.Int64
 	dbtest.AtOnce(t, 4, func(i int) (int, error) {
-		all := make([]store.NewRecord, alerts)
+		all := make([]intake.NewRecord, alerts)
 		for j := range all { // half of the callers in reverse order
 			n := j
 			if i%2 == 1 {
@@ -148,7 +149,7 @@ func failedRaiseStoresNothing(t *testing.T, f dbtest.Fixture) {
 		t.Fatal(err)
 	}
 	a := dbtest.AlertOf(t, "all or nothing", dbtest.T0)
-	if _, _, err := s.RaiseAlert(t.Context(), a, []store.Outgoing{{MsgID: "m"}}); err == nil ||
+	if _, _, err := s.RaiseAlert(t.Context(), a, []outboxdb.Outgoing{{MsgID: "m"}}); err == nil ||
 		!strings.Contains(err.Error(), "storing the alert") {
 		t.Fatalf("with a broken outbox the error is %v", err)
 	}
@@ -157,7 +158,7 @@ func failedRaiseStoresNothing(t *testing.T, f dbtest.Fixture) {
 
 	b := dbtest.Received(t, "1")
 	if stored, err := s.ReceiveAlerts(t.Context(), []federation.Alert{b},
-		ofEach(func(federation.Alert, store.Arrival) store.Outgoing { return store.Outgoing{} })); err == nil ||
+		ofEach(func(federation.Alert, intake.Arrival) outboxdb.Outgoing { return outboxdb.Outgoing{} })); err == nil ||
 		stored != nil {
 		t.Fatalf("with a broken outbox stored is %v, error %v", stored, err)
 	}
@@ -166,8 +167,8 @@ func failedRaiseStoresNothing(t *testing.T, f dbtest.Fixture) {
 }
 
 // ofEach returns a function that returns one message per alert.
-func ofEach(message func(federation.Alert, store.Arrival) store.Outgoing) func([]store.ReceivedAlert) []store.Outgoing {
-	return func(arrived []store.ReceivedAlert) (out []store.Outgoing) {
+func ofEach(message func(federation.Alert, intake.Arrival) outboxdb.Outgoing) func([]intake.ReceivedAlert) []outboxdb.Outgoing {
+	return func(arrived []intake.ReceivedAlert) (out []outboxdb.Outgoing) {
 		for _, a := range arrived {
 			out = append(out, message(a.Alert, a.Arrival))
 		}

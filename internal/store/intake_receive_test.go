@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -23,21 +24,21 @@ func TestReceiveOnEveryDatabase(t *testing.T) {
 
 func replaysAndDuplicatesAreNotStored(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	receive := func(as ...federation.Alert) []store.Arrival {
+	receive := func(as ...federation.Alert) []intake.Arrival {
 		t.Helper()
-		return dbtest.Must(s.ReceiveAlerts(t.Context(), as, ofEach(func(a federation.Alert, _ store.Arrival) store.Outgoing {
-			return store.Outgoing{MsgID: a.Origin.AlertID, AlertID: a.ID}
+		return dbtest.Must(s.ReceiveAlerts(t.Context(), as, ofEach(func(a federation.Alert, _ intake.Arrival) outboxdb.Outgoing {
+			return outboxdb.Outgoing{MsgID: a.Origin.AlertID, AlertID: a.ID}
 		})))(t)
 	}
-	dbtest.Equal(t, "an empty batch", receive(), []store.Arrival{})
+	dbtest.Equal(t, "an empty batch", receive(), []intake.Arrival{})
 	one, two, three := dbtest.Received(t, "1"), dbtest.Received(t, "2"), dbtest.Received(t, "3")
-	dbtest.Equal(t, "doubles in a batch", receive(one, two, dbtest.Received(t, "1"), one), []store.Arrival{
-		store.Stored, store.Stored, store.Replayed, store.Replayed,
+	dbtest.Equal(t, "doubles in a batch", receive(one, two, dbtest.Received(t, "1"), one), []intake.Arrival{
+		intake.Stored, intake.Stored, intake.Replayed, intake.Replayed,
 	})
 	dbtest.Equal(t, "replays", receive(dbtest.Received(t, "2"), three, dbtest.Received(t, "1")),
-		[]store.Arrival{store.Replayed, store.Stored, store.Replayed})
-	dbtest.Equal(t, "replays only", receive(one, two, three), []store.Arrival{
-		store.Replayed, store.Replayed, store.Replayed,
+		[]intake.Arrival{intake.Replayed, intake.Stored, intake.Replayed})
+	dbtest.Equal(t, "replays only", receive(one, two, three), []intake.Arrival{
+		intake.Replayed, intake.Replayed, intake.Replayed,
 	})
 	page := dbtest.Must(s.ListAlerts(t.Context(), federation.AlertFilter{}))(t)
 	dbtest.Equal(t, "rows", page.Total, 3)
@@ -63,7 +64,7 @@ func concurrentBatchesStoreEachAlertOnce(t *testing.T, f dbtest.Fixture) {
 		})
 		stored, err := stores[i%2].ReceiveAlerts(t.Context(), batch, nil)
 		for _, arrival := range stored {
-			if arrival == store.Stored {
+			if arrival == intake.Stored {
 				n++
 			}
 		}
@@ -87,28 +88,28 @@ func newerVersionFromPeerWins(t *testing.T, f dbtest.Fixture) {
 	}
 	first := version(1, "first")
 	var arrivals []string
-	receive := func(as ...federation.Alert) []store.Arrival {
+	receive := func(as ...federation.Alert) []intake.Arrival {
 		t.Helper()
 		return dbtest.Must(s.ReceiveAlerts(t.Context(), as,
-			ofEach(func(a federation.Alert, arrival store.Arrival) store.Outgoing {
+			ofEach(func(a federation.Alert, arrival intake.Arrival) outboxdb.Outgoing {
 				arrivals = append(arrivals, fmt.Sprintf("%t %d %s %d", a.ID == first.ID, a.Version, a.Title, arrival))
-				return store.Outgoing{}
+				return outboxdb.Outgoing{}
 			})))(t)
 	}
-	dbtest.Equal(t, "the first version", receive(first), []store.Arrival{store.Stored})
+	dbtest.Equal(t, "the first version", receive(first), []intake.Arrival{intake.Stored})
 	dbtest.Must(s.UpdateAlert(t.Context(), "", first.ID, federation.AlertPatch{Status: federation.Escalated}, dbtest.T0,
 		nil))(t)
 	dbtest.Equal(t, "the third before the second", receive(version(2, "second"), version(3, "third"),
-		dbtest.Received(t, "2")), []store.Arrival{store.Replayed, store.Updated, store.Stored})
+		dbtest.Received(t, "2")), []intake.Arrival{intake.Replayed, intake.Updated, intake.Stored})
 	dbtest.Equal(t, "older versions", receive(version(2, "late"), version(3, "again"), version(1, "first")),
-		[]store.Arrival{store.Replayed, store.Replayed, store.Replayed})
+		[]intake.Arrival{intake.Replayed, intake.Replayed, intake.Replayed})
 	taken := version(4, "nothing")
 	taken.Retraction = &federation.Retraction{At: dbtest.T0, Reason: "in error"}
 	unknown := dbtest.Received(t, "unknown here")
 	unknown.Version, unknown.Retraction = 2, taken.Retraction
 	dbtest.Equal(t, "a retracted alert, and an unknown one", receive(taken, unknown),
-		[]store.Arrival{store.Updated, store.Replayed})
-	dbtest.Equal(t, "only an unknown one", receive(unknown), []store.Arrival{store.Replayed})
+		[]intake.Arrival{intake.Updated, intake.Replayed})
+	dbtest.Equal(t, "only an unknown one", receive(unknown), []intake.Arrival{intake.Replayed})
 	dbtest.Equal(t, "reported arrivals", arrivals, []string{
 		"true 1 first 1", "true 3 third 2", "false 1 beacon 2 1", "true 4 third 2",
 	})
@@ -125,7 +126,7 @@ func concurrentVersionsKeepNewest(t *testing.T, f dbtest.Fixture) {
 	stores := f.Replicas(t, 2)
 	first := dbtest.Received(t, "1")
 	dbtest.Must(stores[0].ReceiveAlerts(t.Context(), []federation.Alert{first}, nil))(t)
-	arrivals := dbtest.AtOnce(t, 8, func(i int) ([]store.Arrival, error) {
+	arrivals := dbtest.AtOnce(t, 8, func(i int) ([]intake.Arrival, error) {
 		a := dbtest.Received(t, "1")
 		a.Version = 2 + (i*5)%8
 		return stores[i%2].ReceiveAlerts(t.Context(), []federation.Alert{a}, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -46,7 +46,7 @@ func TestStoredRecordsDoNotDependOnSizeOfBatches(t *testing.T) {
 	}
 	store := func(all []federation.NewAlert, size int) (r result) {
 		dbtest.EmptyTables(t, s, "alerts", "alert_marks", "alert_assets", "occurrences", "findings")
-		records := make([]store.NewRecord, len(all))
+		records := make([]intake.NewRecord, len(all))
 		for i, n := range all {
 			records[i].Record = dbtest.Must(n.Record(fmt.Sprintf("id-%02d", i), dbtest.After(time.Duration(i)*time.Second)))(t)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -57,10 +58,10 @@ func lostAlertsAreRecovered(t *testing.T, f dbtest.Fixture) {
 		At: dbtest.T0, TLP: federation.TLPAmber, Body: []byte("{}"),
 	}
 	dbtest.Must(s.StoreEntries(t.Context(), dbtest.Own.ID, "site-b", 0,
-		store.EntriesPage{Entries: []federation.Entry{note}, Upto: 1}, dbtest.T0,
+		logsync.EntriesPage{Entries: []federation.Entry{note}, Upto: 1}, dbtest.T0,
 		func(federation.Entry, int64) error { return nil }))(t)
-	read := func(after int64) store.EntriesPage {
-		return dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-c", store.EntriesRequest{After: after},
+	read := func(after int64) logsync.EntriesPage {
+		return dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-c", logsync.EntriesRequest{After: after},
 			dbtest.EveryGate, dbtest.T0, 5000, func(*federation.Entry) {}))(t)
 	}
 	before := read(0)

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -26,9 +26,9 @@ func updateChangesAlertAndAddsMessages(t *testing.T, f dbtest.Fixture) {
 		}
 	}
 	var changed []federation.Alert
-	event := func(_, a federation.Alert) ([]store.Outgoing, error) {
+	event := func(_, a federation.Alert) ([]outboxdb.Outgoing, error) {
 		changed = append(changed, a)
-		return []store.Outgoing{{MsgID: "updated-" + string(a.Status), AlertID: a.ID, Version: a.Version}}, nil
+		return []outboxdb.Outgoing{{MsgID: "updated-" + string(a.Status), AlertID: a.ID, Version: a.Version}}, nil
 	}
 	want := a
 	want.Version, want.Status, want.UpdatedAt, want.Tracking.SharedAt = 600, federation.Investigating,
@@ -58,8 +58,8 @@ func concurrentUpdatesAddMessagesOnce(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.AtOnce(t, 6, func(i int) (federation.Alert, error) {
 		return stores[i%2].UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Status: federation.Resolved}, dbtest.T0,
-			func(_, _ federation.Alert) ([]store.Outgoing, error) {
-				return []store.Outgoing{{MsgID: "resolved"}}, nil
+			func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) {
+				return []outboxdb.Outgoing{{MsgID: "resolved"}}, nil
 			})
 	})
 	dbtest.Equal(t, "outbox", dbtest.Messages(t, stores[0]), []string{"resolved"})

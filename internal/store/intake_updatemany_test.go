@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -26,14 +27,14 @@ func batchStoresAllButRejectedChanges(t *testing.T, f dbtest.Fixture) {
 		ids = append(ids, a.ID)
 	}
 	dbtest.ClearOutbox(t, s)
-	results := must(s.UpdateAlerts(t.Context(), store.AlertChanges{
+	results := must(s.UpdateAlerts(t.Context(), intake.AlertChanges{
 		Own: dbtest.Own.ID, IDs: append(slices.Clone(ids), ids[1], "missing"), At: at, WithEvents: true,
 		Patch: federation.AlertPatch{Status: federation.Resolved, Reason: dbtest.Awkward},
-		Messages: func(before, _ federation.Alert) ([]store.Outgoing, error) {
+		Messages: func(before, _ federation.Alert) ([]outboxdb.Outgoing, error) {
 			if before.ID == ids[0] {
 				return nil, fault.New(fault.Conflict, "changed meanwhile")
 			}
-			return []store.Outgoing{{MsgID: before.ID}}, nil
+			return []outboxdb.Outgoing{{MsgID: before.ID}}, nil
 		},
 	}))(t)
 	dbtest.IsFault(t, results[0].Err, fault.Conflict, "changed meanwhile")

@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -26,7 +27,7 @@ func newContentIsMoreThanNewStatus(t *testing.T, f dbtest.Fixture) {
 		a.Version, a.UpdatedAt, a.Origin.Status = 2, dbtest.After(time.Minute), federation.Triaged
 		change(&a)
 		var got []bool
-		must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func(all []store.ReceivedAlert) []store.Outgoing {
+		must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func(all []intake.ReceivedAlert) []outboxdb.Outgoing {
 			got = append(got, all[0].IsWorkedOn)
 			return nil
 		}))(t)

@@ -7,8 +7,8 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/alert/match"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -18,7 +18,7 @@ func TestHiddenAlertsDoNotChangeAnswerForPeer(t *testing.T) {
 
 func moreHiddenAlertsThanTheLimit(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	var all []store.NewRecord
+	var all []intake.NewRecord
 	for n := range 2*federation.MaxFound + 10 { // the oldest one is shared
 		a := federation.NewAlert{Title: strconv.Itoa(n), Severity: federation.High, Source: "edr", AffectedAssets: []string{"pc"}}
 		if n%2 == 1 {
@@ -30,7 +30,7 @@ func moreHiddenAlertsThanTheLimit(t *testing.T, f dbtest.Fixture) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, store.NewRecord{Record: r})
+		all = append(all, intake.NewRecord{Record: r})
 	}
 	gate := federation.Gate{MinSeverity: federation.High, ExceptSources: []string{"hr"}}
 	if _, err := s.RaiseAlerts(t.Context(), "", gate, all); err != nil {

@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -77,7 +78,7 @@ func changedFileIsNotCompleted(t *testing.T, f dbtest.Fixture) {
 		t.Errorf("changed content: got %v", err)
 	}
 	id := dbtest.NewID(t)
-	dbtest.Must(s.StoreFilePart(t.Context(), store.FilePart{File: id, First: 1, Data: data[federation.FileChunk:]},
+	dbtest.Must(s.StoreFilePart(t.Context(), logdb.FilePart{File: id, First: 1, Data: data[federation.FileChunk:]},
 		dbtest.T0))(t)
 	if err := s.FinishFile(t.Context(), id, sum, int64(len(data)), dbtest.T0); !fault.Is(err, fault.Conflict) {
 		t.Errorf("missing chunk: got %v", err)
@@ -143,7 +144,7 @@ func unusedFilesAreDeleted(t *testing.T, f dbtest.Fixture) {
 		}
 		sums[name] = sum
 	}
-	dbtest.Must(s.StoreFilePart(t.Context(), store.FilePart{File: dbtest.NewID(t), Data: []byte("incomplete")},
+	dbtest.Must(s.StoreFilePart(t.Context(), logdb.FilePart{File: dbtest.NewID(t), Data: []byte("incomplete")},
 		dbtest.T0))(t)
 	dbtest.Must(dbtest.Attach(t, s, a.ID, sums["used"], dbtest.T0))(t)
 	dbtest.Equal(t, "deleted files",
@@ -156,7 +157,7 @@ func unusedFilesAreDeleted(t *testing.T, f dbtest.Fixture) {
 	// The entry is deleted with its alert, so the file is no longer used.
 	closed := federation.AlertPatch{Status: federation.Resolved}
 	dbtest.Must(s.UpdateAlert(t.Context(), dbtest.Own.ID, a.ID, closed, dbtest.T0,
-		func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }))(t)
+		func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }))(t)
 	dbtest.Equal(t, "deleted alerts",
 		dbtest.Must(s.DeleteClosedAlerts(t.Context(), dbtest.After(time.Hour), dbtest.After(time.Hour), 10))(t), 1)
 	dbtest.Equal(t, "deleted files",

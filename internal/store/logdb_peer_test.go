@@ -3,8 +3,8 @@ package store_test
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -29,7 +29,7 @@ func readersLackEntriesThatWereNotSent(t *testing.T, f dbtest.Fixture) {
 	if got := unread(); len(got) != 2 {
 		t.Errorf("before the first request, the peer lacks %v", got)
 	}
-	dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", store.EntriesRequest{}, dbtest.EveryGate, dbtest.T0,
+	dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", logsync.EntriesRequest{}, dbtest.EveryGate, dbtest.T0,
 		100_000, func(*federation.Entry) {}))(t)
 	if got := unread(); len(got) != 0 {
 		t.Errorf("after it, the peer lacks %v", got)

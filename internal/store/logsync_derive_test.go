@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -172,7 +173,7 @@ func sampleLog(t *testing.T, cases int) (all []federation.Entry) {
 func storeLog(t *testing.T, s *store.Store, entries []federation.Entry) {
 	t.Helper()
 	dbtest.AddIndicators(t, s, dbtest.T0, federation.Indicator{Type: "domain", Value: "own.example", Until: dbtest.Days(9)})
-	dbtest.Must(s.StoreEntries(t.Context(), dbtest.Own.ID, "site-b", 0, store.EntriesPage{Entries: entries, Upto: 1},
+	dbtest.Must(s.StoreEntries(t.Context(), dbtest.Own.ID, "site-b", 0, logsync.EntriesPage{Entries: entries, Upto: 1},
 		dbtest.T0, func(federation.Entry, int64) error { return nil }))(t)
 }
 

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -89,7 +91,7 @@ func (r *lostRun) withdraw(a *modelAlert) {
 		r.share(dbtest.Must(s.UpdateAlert(ctx, lostOrigin, a.ID, patch, r.now(), nil))(r.t))
 		return
 	}
-	dbtest.Must(s.Erase(ctx, lostOrigin, store.NewErasure{Target: federation.EraseAlert, ID: a.ID}, r.now()))(r.t)
+	dbtest.Must(s.Erase(ctx, lostOrigin, upkeep.NewErasure{Target: federation.EraseAlert, ID: a.ID}, r.now()))(r.t)
 	r.share(dbtest.Must(s.Alert(ctx, a.ID))(r.t))
 	for peer := range r.backlog { // the origin is lost before it sends the next version
 		r.backlog[peer] = slices.DeleteFunc(r.backlog[peer], func(s federation.SharedAlert) bool { return s.OriginID == a.ID })
@@ -124,7 +126,7 @@ func (r *lostRun) write(site federation.SiteID, id string) {
 	switch {
 	case !v.hasAlert:
 	case own >= 0 && r.random.IntN(2) == 0:
-		order := store.NewErasure{Target: federation.EraseEntry, ID: v.notes[own].ID}
+		order := upkeep.NewErasure{Target: federation.EraseEntry, ID: v.notes[own].ID}
 		dbtest.Must(r.sites[site].Erase(r.t.Context(), site, order, r.now()))(r.t)
 	default:
 		r.note(site, id, r.random.IntN(5) == 0)
@@ -135,7 +137,7 @@ func (r *lostRun) revoke(site federation.SiteID) {
 	r.remove(site)
 	r.revoked = append(r.revoked, site)
 	for _, member := range r.members {
-		r.check(r.sites[member].ReplaceRoster(r.t.Context(), "", store.Roster{Revoked: r.revoked}, r.now()))
+		r.check(r.sites[member].ReplaceRoster(r.t.Context(), "", meshdb.Roster{Revoked: r.revoked}, r.now()))
 	}
 }
 
@@ -202,7 +204,7 @@ func (r *lostRun) heal() {
 	}
 	excluded := func() (content []string) {
 		for _, site := range slices.Concat(r.members, r.revoked) {
-			retracted := r.signed(store.SignedQuery{Own: site, Origin: lostOrigin, Peer: site, OnlyRetractions: true})
+			retracted := r.signed(audiencedb.SignedQuery{Own: site, Origin: lostOrigin, Peer: site, OnlyRetractions: true})
 			for _, a := range r.alerts {
 				v := r.view(site, a.ID)
 				isExcluded := !r.admits(a, site) || !r.has(site)

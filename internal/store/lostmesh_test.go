@@ -10,8 +10,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -149,7 +152,7 @@ func (m *lostMesh) pull(site federation.SiteID) {
 }
 
 func (m *lostMesh) receive(site federation.SiteID, all []federation.SharedAlert, isLate bool) {
-	b := store.ReceivedBatch{IsLate: isLate}
+	b := intake.ReceivedBatch{IsLate: isLate}
 	for _, s := range all {
 		b.Alerts = append(b.Alerts, s.Received(s.OriginID, m.now()))
 		if s.Retraction != nil || isLostHub(site) && s.Audience != nil {
@@ -161,7 +164,7 @@ func (m *lostMesh) receive(site federation.SiteID, all []federation.SharedAlert,
 }
 
 // signed lists the messages of the origin that a holder offers a site.
-func (m *lostMesh) signed(q store.SignedQuery) (all []federation.Held) {
+func (m *lostMesh) signed(q audiencedb.SignedQuery) (all []federation.Held) {
 	span := federation.Span{After: federation.Mark{At: dbtest.Days(-1)}, Until: dbtest.Days(1)}
 	m.check(m.sites[q.Own].EachSigned(m.t.Context(), q, span, func(h federation.Held) bool {
 		all = append(all, h)
@@ -172,7 +175,7 @@ func (m *lostMesh) signed(q store.SignedQuery) (all []federation.Held) {
 
 // fetch lets a site request all messages of a holder, also those that the holder does not list for it.
 func (m *lostMesh) fetch(site, holder federation.SiteID, onlyRetractions bool) {
-	q := store.SignedQuery{Own: holder, Origin: lostOrigin, Peer: holder, OnlyRetractions: onlyRetractions}
+	q := audiencedb.SignedQuery{Own: holder, Origin: lostOrigin, Peer: holder, OnlyRetractions: onlyRetractions}
 	wanted := m.signed(q)
 	var all []federation.SharedAlert
 	for q.Peer = site; len(wanted) > 0; {
@@ -197,7 +200,7 @@ func (m *lostMesh) read(site, peer federation.SiteID, isCaughtUp bool) (n int) {
 	}
 	for more := true; more; {
 		reader := dbtest.Must(s.AsReader(ctx))(m.t)
-		q := store.EntriesRequest{After: reader.Sites[peer].Read, Reader: &reader, IsCaughtUp: isCaughtUp}
+		q := logsync.EntriesRequest{After: reader.Sites[peer].Read, Reader: &reader, IsCaughtUp: isCaughtUp}
 		m.check(dbtest.DB(s).Reader.NewRaw("SELECT COALESCE(max(recovery), 0) FROM log_peers WHERE peer = ?", peer).
 			Scan(ctx, &q.Recovery))
 		page := dbtest.Must(m.sites[peer].EntriesFor(ctx, peer, site, q, m.gates(peer).For(site), m.now(), 4000, signEntry))(m.t)
@@ -263,8 +266,8 @@ func (m *lostMesh) raise(title string, s federation.Severity, source string, lab
 
 func (m *lostMesh) note(site federation.SiteID, alertID string, thisSiteOnly bool) {
 	dbtest.Must(m.sites[site].AppendEntry(m.t.Context(), site, alertID, m.now(),
-		func([]federation.Entry) (store.NewEntry, error) {
-			return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "note"}, ThisSiteOnly: thisSiteOnly}, nil
+		func([]federation.Entry) (logdb.NewEntry, error) {
+			return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "note"}, ThisSiteOnly: thisSiteOnly}, nil
 		}))(m.t)
 }
 

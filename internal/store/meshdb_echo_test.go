@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -102,7 +103,7 @@ func newCauseIsRecordedAsTransition(t *testing.T, f dbtest.Fixture) {
 	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.T0), dbtest.T0)
 	at := dbtest.T0
 	var reported []federation.Transition
-	found := func(changes []store.Change) {
+	found := func(changes []meshdb.Change) {
 		for _, c := range changes {
 			if c.Kind == federation.LinkTransition {
 				reported = append(reported, federation.Transition{From: c.From, To: c.To, Cause: c.Cause})
@@ -166,7 +167,7 @@ func newCauseIsReportedOnce(t *testing.T, f dbtest.Fixture) {
 		dbtest.Echoed(t, stores[0], federation.Lost, dbtest.After(dbtest.Ages.Degraded+time.Duration(i)*time.Second))
 	}
 	reported := 0
-	for _, changes := range dbtest.AtOnce(t, 8, func(i int) ([]store.Change, error) {
+	for _, changes := range dbtest.AtOnce(t, 8, func(i int) ([]meshdb.Change, error) {
 		return stores[i%2].DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(dbtest.Ages.Degraded+time.Minute),
 			dbtest.Ages)
 	}) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -59,8 +60,8 @@ func events(t *testing.T, s *store.Store) map[string]federation.Event {
 	return all
 }
 
-func change(kind federation.EventKind, id, from, to string, at time.Time, age float64) store.Change {
-	c := store.Change{
+func change(kind federation.EventKind, id, from, to string, at time.Time, age float64) meshdb.Change {
+	c := meshdb.Change{
 		Kind: kind, Transition: federation.Transition{ID: id, From: from, To: to, At: at, HeartbeatAgeSeconds: age},
 	}
 	if kind == federation.LinkTransition && to != string(federation.Healthy) {
@@ -106,7 +107,7 @@ func agentCountsAreStoredBeforeFirstHeartbeat(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "the row", dbtest.SiteNamed(t, s, dbtest.Own.ID), want)
 	dbtest.Equal(t, "a site without a heartbeat is not downgraded",
 		dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour), dbtest.Ages))(t),
-		[]store.Change(nil))
+		[]meshdb.Change(nil))
 	got := dbtest.Must(s.RecordOwnHeartbeat(t.Context(), dbtest.Own, dbtest.After(time.Second)))(t)
 	if got.AgentsTotal != 5 || got.Status != federation.Online || !got.FirstSeenAt.Equal(dbtest.T0) {
 		t.Errorf("after the first heartbeat the site is %+v", got)
@@ -150,17 +151,17 @@ func announcedShutdownTakesSiteAndLinkDown(t *testing.T, f dbtest.Fixture) {
 	shutdown := dbtest.GossipOf("site-b", dbtest.After(time.Second))
 	shutdown.Leaving = true
 	result := dbtest.MustRecordGossip(t, s, shutdown, dbtest.After(time.Second))
-	site := store.Change{
+	site := meshdb.Change{
 		Kind: federation.SiteTransition, Transition: federation.Transition{
 			ID: "site-b", From: "online", To: "offline", At: dbtest.After(time.Second), Cause: federation.PeerLeaving,
 		},
 	}
-	linkDown := store.Change{
+	linkDown := meshdb.Change{
 		Kind: federation.LinkTransition, Transition: federation.Transition{
 			ID: link, From: "healthy", To: "down", At: dbtest.After(time.Second), Cause: federation.PeerLeaving,
 		},
 	}
-	dbtest.Equal(t, "changes by the announcement", result.Transitions, []store.Change{site, linkDown})
+	dbtest.Equal(t, "changes by the announcement", result.Transitions, []meshdb.Change{site, linkDown})
 	expect("an announced shutdown", federation.Offline, federation.Leaving, federation.Down, federation.PeerLeaving)
 	if _, ok := events(t,
 		s)[fmt.Sprintf("site-transition.site-b.offline.%d", dbtest.After(time.Second).UnixMicro())]; !ok {
@@ -234,7 +235,7 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "links of an empty database", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{})
 	sent := dbtest.T0.Add(-3 * time.Second)
 	dbtest.Equal(t, "the result", dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", sent.Add(999)), dbtest.T0),
-		store.GossipResult{FirstSeen: true})
+		meshdb.GossipResult{FirstSeen: true})
 	dbtest.Equal(t, "the site", dbtest.SiteNamed(t, s, "site-b"), federation.Site{
 		ID: "site-b", Name: "Peer ü", Tier: federation.Secondary, Status: federation.Online, AgentsTotal: 10, AgentsOnline: 9,
 		Version: "0.2.0", Exchange: federation.ExchangeDirect, LastHeartbeatAt: new(dbtest.T0), FirstSeenAt: dbtest.T0,
@@ -247,7 +248,7 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 		},
 	})
 	dbtest.Equal(t, "the next gossip", dbtest.MustRecordGossip(t, s,
-		dbtest.GossipOf("site-b", dbtest.After(12*time.Second)), dbtest.After(15*time.Second)), store.GossipResult{})
+		dbtest.GossipOf("site-b", dbtest.After(12*time.Second)), dbtest.After(15*time.Second)), meshdb.GossipResult{})
 }
 
 // firstLink returns the link to site-b after its first heartbeat.
@@ -281,7 +282,7 @@ func staleGossipChangesNothing(t *testing.T, f dbtest.Fixture) {
 	} {
 		g := dbtest.GossipOf("site-b", sent)
 		g.SiteName = "must not be stored"
-		dbtest.Equal(t, name, dbtest.MustRecordGossip(t, s, g, dbtest.After(40*time.Second)), store.GossipResult{Stale: true})
+		dbtest.Equal(t, name, dbtest.MustRecordGossip(t, s, g, dbtest.After(40*time.Second)), meshdb.GossipResult{Stale: true})
 	}
 	dbtest.Equal(t, "the site", dbtest.SiteNamed(t, s, "site-b"), before)
 	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{firstLink()})
@@ -373,12 +374,12 @@ func gossipRestoresSiteAndLink(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(5*time.Minute), dbtest.Ages))(t)
 	dbtest.ClearOutbox(t, s)
 	back := dbtest.After(6 * time.Minute)
-	want := []store.Change{
+	want := []meshdb.Change{
 		change(federation.SiteTransition, "site-b", "offline", "online", back, 0),
 		change(federation.LinkTransition, "link-site-a-site-b", "down", "healthy", back, 0),
 	}
 	dbtest.Equal(t, "the result", dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", back), back),
-		store.GossipResult{Transitions: want})
+		meshdb.GossipResult{Transitions: want})
 	dbtest.Equal(t, "events", events(t, s), map[string]federation.Event{
 		fmt.Sprintf("site-transition.site-b.online.%d", back.UnixMicro()): {
 			Kind: federation.SiteTransition, At: back, Transition: &want[0].Transition,
@@ -400,7 +401,7 @@ func concurrentGossipKeepsNewest(t *testing.T, f dbtest.Fixture) {
 	stores := f.Replicas(t, 3)
 	const n = 24
 	dbtest.MustRecordGossip(t, stores[0], dbtest.GossipOf("site-b", dbtest.T0), dbtest.T0)
-	results := dbtest.AtOnce(t, n, func(i int) (store.GossipResult, error) {
+	results := dbtest.AtOnce(t, n, func(i int) (meshdb.GossipResult, error) {
 		g := dbtest.GossipOf("site-b", dbtest.After(time.Duration(1+(i*7)%n)*time.Millisecond))
 		g.AgentsTotal = 100 + (i*7)%n
 		return dbtest.RecordGossip(t.Context(), stores[i%3], g, dbtest.After(time.Second))
@@ -409,7 +410,7 @@ func concurrentGossipKeepsNewest(t *testing.T, f dbtest.Fixture) {
 	if got.AgentsTotal != 100+n-1 || !got.HeartbeatSentAt.Equal(dbtest.After(n*time.Millisecond)) {
 		t.Errorf("the stored site is %+v", got)
 	}
-	if !slices.ContainsFunc(results, func(r store.GossipResult) bool { return !r.Stale }) {
+	if !slices.ContainsFunc(results, func(r meshdb.GossipResult) bool { return !r.Stale }) {
 		t.Error("every heartbeat was stale")
 	}
 }
@@ -457,7 +458,7 @@ func concurrentFirstGossipIsReportedOnce(t *testing.T, f dbtest.Fixture) {
 	for round := range 5 {
 		peer := federation.SiteID(fmt.Sprint("peer-", round))
 		first := 0
-		for _, r := range dbtest.AtOnce(t, 6, func(i int) (store.GossipResult, error) {
+		for _, r := range dbtest.AtOnce(t, 6, func(i int) (meshdb.GossipResult, error) {
 			return dbtest.RecordGossip(t.Context(), stores[i%2],
 				dbtest.GossipOf(peer, dbtest.After(time.Duration(i)*time.Millisecond)), dbtest.After(time.Second))
 		}) {
@@ -480,16 +481,16 @@ func silenceDowngradesStatus(t *testing.T, f dbtest.Fixture) {
 	for _, step := range []struct {
 		name string
 		at   time.Duration
-		want []store.Change
+		want []meshdb.Change
 	}{
 		{"a microsecond before the threshold nothing changes", 45*time.Second - time.Microsecond, nil},
-		{"at the threshold, silent sites and links are degraded", 45 * time.Second, []store.Change{
+		{"at the threshold, silent sites and links are degraded", 45 * time.Second, []meshdb.Change{
 			change(site, "site-a", "online", "degraded", dbtest.After(45*time.Second), 45),
 			change(site, "site-b", "online", "degraded", dbtest.After(45*time.Second), 45),
 			change(link, "link-site-a-site-b", "healthy", "degraded", dbtest.After(45*time.Second), 45),
 		}},
 		{"a second check changes nothing", 45 * time.Second, nil},
-		{"later they are down, others directly from healthy", 160 * time.Second, []store.Change{
+		{"later they are down, others directly from healthy", 160 * time.Second, []meshdb.Change{
 			change(site, "site-a", "degraded", "offline", dbtest.After(160*time.Second), 160),
 			change(site, "site-b", "degraded", "offline", dbtest.After(160*time.Second), 160),
 			change(site, "site-c", "online", "offline", dbtest.After(160*time.Second), 130),
@@ -521,7 +522,7 @@ func concurrentDowngradesReportEachChangeOnce(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.ClearOutbox(t, stores[0])
 	got := map[string]int{}
-	for _, changes := range dbtest.AtOnce(t, 9, func(i int) ([]store.Change, error) {
+	for _, changes := range dbtest.AtOnce(t, 9, func(i int) ([]meshdb.Change, error) {
 		return stores[i%3].DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(time.Minute), dbtest.Ages)
 	}) {
 		for _, c := range changes {
@@ -585,7 +586,7 @@ func silenceIsMeasuredFromClockCorrection(t *testing.T, f dbtest.Fixture) {
 		}
 	}
 	dbtest.Equal(t, "the correction changes no status",
-		dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.T0, dbtest.Ages))(t), []store.Change(nil))
+		dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.T0, dbtest.Ages))(t), []meshdb.Change(nil))
 	heard("after the correction", dbtest.T0, dbtest.After(federation.FreshEcho))
 	dbtest.Equal(t, "the own site", *dbtest.SiteNamed(t, s, dbtest.Own.ID).LastHeartbeatAt, dbtest.T0)
 	if changes := dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(dbtest.Ages.Down),
@@ -610,6 +611,6 @@ func downgradeNeverImprovesStatus(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour), dbtest.Ages))(t)
 	dbtest.Equal(t, "with the clock set back",
 		dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(50*time.Second), dbtest.Ages))(t),
-		[]store.Change(nil))
+		[]meshdb.Change(nil))
 	dbtest.Equal(t, "status", dbtest.SiteNamed(t, s, "site-b").Status, federation.Offline)
 }

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -53,11 +53,11 @@ func exchangeModeOfSiteIsStored(t *testing.T, f dbtest.Fixture) {
 func relayedPeersAreStored(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	ctx := t.Context()
-	p := store.RelayedPeer{Peer: "site-b", Since: dbtest.T0, Sequence: 7, Direct: true}
-	want := map[federation.SiteID]store.RelayedPeer{"site-b": p}
+	p := meshdb.RelayedPeer{Peer: "site-b", Since: dbtest.T0, Sequence: 7, Direct: true}
+	want := map[federation.SiteID]meshdb.RelayedPeer{"site-b": p}
 	later := p
 	later.Sequence, later.Since = 9, dbtest.After(time.Minute)
-	for _, p := range []store.RelayedPeer{p, later} { // another replica
+	for _, p := range []meshdb.RelayedPeer{p, later} { // another replica
 		if err := s.StartRelaying(ctx, p); err != nil {
 			t.Fatal(err)
 		}
@@ -68,12 +68,12 @@ func relayedPeersAreStored(t *testing.T, f dbtest.Fixture) {
 	}
 	p.Direct = false
 	dbtest.Equal(t, "after the direct alerts", dbtest.Must(s.Routes(ctx, dbtest.Own))(t).To,
-		map[federation.SiteID]store.RelayedPeer{"site-b": p})
+		map[federation.SiteID]meshdb.RelayedPeer{"site-b": p})
 	if err := s.StopRelaying(ctx, "site-b"); err != nil {
 		t.Fatal(err)
 	}
 	dbtest.Equal(t, "after relaying", dbtest.Must(s.Routes(ctx, dbtest.Own))(t).To,
-		map[federation.SiteID]store.RelayedPeer{})
+		map[federation.SiteID]meshdb.RelayedPeer{})
 }
 
 func routesFollowHeartbeats(t *testing.T, f dbtest.Fixture) {
@@ -88,20 +88,20 @@ func routesFollowHeartbeats(t *testing.T, f dbtest.Fixture) {
 		g.Links = []federation.LinkView{{Peer: me.ID, Status: federation.Healthy, At: dbtest.T0, Relayed: id == "site-c"}}
 		dbtest.MustRecordGossip(t, s, g, dbtest.T0)
 	}
-	p := store.RelayedPeer{Peer: "site-b", Since: dbtest.T0, Sequence: 7}
+	p := meshdb.RelayedPeer{Peer: "site-b", Since: dbtest.T0, Sequence: 7}
 	if err := s.StartRelaying(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	to := map[federation.SiteID]store.RelayedPeer{"site-b": p}
+	to := map[federation.SiteID]meshdb.RelayedPeer{"site-b": p}
 	sites, err := s.Sites(t.Context(), me.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dbtest.Equal(t, "in relay mode", dbtest.Must(s.Routes(t.Context(), me))(t), store.Routes{
+	dbtest.Equal(t, "in relay mode", dbtest.Must(s.Routes(t.Context(), me))(t), meshdb.Routes{
 		Sites: sites, Primary: "site-h", To: to, From: map[federation.SiteID]bool{"site-c": true},
 	})
 	me.Exchange = federation.ExchangeDirect
-	dbtest.Equal(t, "in direct mode", dbtest.Must(s.Routes(t.Context(), me))(t), store.Routes{
+	dbtest.Equal(t, "in direct mode", dbtest.Must(s.Routes(t.Context(), me))(t), meshdb.Routes{
 		Sites: sites, To: to, From: map[federation.SiteID]bool{},
 	})
 	dbtest.Equal(t, "time of the newest shared alert", dbtest.SiteNamed(t, s, "site-c").SharedAt,

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/store/mutedb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -136,7 +136,7 @@ func deletedMuteRuleReturnsItsOpenAlerts(t *testing.T, f dbtest.Fixture) {
 
 func manyOpenAlertsAreMutedInSteps(t *testing.T, f dbtest.Fixture) {
 	s := dbtest.NewMuteSite(t, f)
-	records := make([]store.NewRecord, 2*mutedb.MuteBatch+1)
+	records := make([]intake.NewRecord, 2*mutedb.MuteBatch+1)
 	for i := range records {
 		records[i] = dbtest.SensorRecord(t,
 			federation.NewAlert{Title: fmt.Sprint("noise ", i), AffectedAssets: []string{"scan-02"}}, s.Now)

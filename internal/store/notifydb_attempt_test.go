@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -16,7 +16,7 @@ func TestAttemptsOnEveryDatabase(t *testing.T) {
 
 func heldMessagesTakeTurnsWithNewOnes(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	type outcome = store.NotificationOutcome
+	type outcome = notifydb.NotificationOutcome
 	hour := dbtest.After(time.Hour)
 	for i, step := range []struct {
 		minute  int
@@ -46,7 +46,7 @@ func heldMessagesTakeTurnsWithNewOnes(t *testing.T, f dbtest.Fixture) {
 		}
 		now := dbtest.After(time.Duration(step.minute) * time.Minute)
 		m, _, err := s.NextNotifications(t.Context(), "chat", fmt.Sprint(i), now,
-			store.NotificationLimits{Before: now, First: 10})
+			notifydb.NotificationLimits{Before: now, First: 10})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func leasedMessageGoesToOneSender(t *testing.T, f dbtest.Fixture) {
 	for i, want := range []string{"0", "", "0", ""} {
 		now := dbtest.After(time.Duration(i) * 30 * time.Second)
 		m, _, err := s.NextNotifications(t.Context(), "chat", fmt.Sprint(i), now,
-			store.NotificationLimits{Before: now, First: 1, Lease: time.Minute})
+			notifydb.NotificationLimits{Before: now, First: 1, Lease: time.Minute})
 		if err != nil || m.ID != want {
 			t.Errorf("at %s: got the message %q, %v, want %q", now, m.ID, err, want)
 		}
@@ -91,7 +91,7 @@ func mixedMessageGoesToAllRecipients(t *testing.T, f dbtest.Fixture) {
 		"UPDATE notifications SET accepted_by = 'ada' WHERE about = 'held'"); err != nil {
 		t.Fatal(err)
 	}
-	m, _, err := s.NextNotifications(t.Context(), "chat", "1", now, store.NotificationLimits{Before: now, First: 10})
+	m, _, err := s.NextNotifications(t.Context(), "chat", "1", now, notifydb.NotificationLimits{Before: now, First: 10})
 	if err != nil || m.Count != 2 || len(m.AcceptedBy) != 0 {
 		t.Errorf("got %+v, %v", m, err)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -40,7 +42,7 @@ func notificationsAreGroupedIntoMessages(t *testing.T, f dbtest.Fixture) {
 		messages++
 		now := dbtest.After(time.Duration(seconds) * time.Second)
 		m, _, err := s.NextNotifications(t.Context(), "chat", fmt.Sprint("message-", messages), now,
-			store.NotificationLimits{Before: now.Add(-5 * time.Second), Most: most, First: 2})
+			notifydb.NotificationLimits{Before: now.Add(-5 * time.Second), Most: most, First: 2})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +99,7 @@ func concurrentSendersGetSameMessage(t *testing.T, f dbtest.Fixture) {
 	}
 	ids := dbtest.AtOnce(t, 8, func(i int) (string, error) {
 		m, _, err := []*store.Store{s, other}[i%2].NextNotifications(t.Context(), "chat", fmt.Sprint(i),
-			dbtest.After(time.Minute), store.NotificationLimits{Before: dbtest.After(time.Minute), First: 1})
+			dbtest.After(time.Minute), notifydb.NotificationLimits{Before: dbtest.After(time.Minute), First: 1})
 		return m.ID, err
 	})
 	for _, id := range ids {
@@ -114,13 +116,13 @@ func lastRecordOfSourceIsFound(t *testing.T, f dbtest.Fixture) {
 		a := federation.NewAlert{Title: fmt.Sprint(minute), Severity: federation.Low, Source: source}.Alert(dbtest.NewID(t),
 			dbtest.After(time.Duration(minute)*time.Minute))
 		dbtest.Must(s.RaiseAlerts(t.Context(), "", federation.Gate{},
-			[]store.NewRecord{{Record: federation.Record{Alert: a}}}))(t)
+			[]intake.NewRecord{{Record: federation.Record{Alert: a}}}))(t)
 	}
 	dbtest.Equal(t, "last alert", dbtest.Must(s.LastRecordOf(t.Context(), "edr"))(t), dbtest.After(time.Minute))
 	again := federation.NewAlert{Title: "0", Severity: federation.Low, Source: "edr"}.Alert(dbtest.NewID(t),
 		dbtest.After(time.Hour))
 	dbtest.Must(s.RaiseAlerts(t.Context(), "", federation.Gate{},
-		[]store.NewRecord{{Record: federation.Record{Alert: again}}}))(t)
+		[]intake.NewRecord{{Record: federation.Record{Alert: again}}}))(t)
 	dbtest.Equal(t, "last record of the first alert", dbtest.Must(s.LastRecordOf(t.Context(), "edr"))(t),
 		dbtest.After(time.Hour))
 }

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -31,9 +33,9 @@ func outboxIsSortedByPriority(t *testing.T, f dbtest.Fixture) {
 		t.Errorf("an empty outbox has %d messages, oldest %v, error %v", n, oldest, err)
 	}
 	for i, priorities := range [][]int{{1, 5}, {5, 3, 0}} {
-		var out []store.Outgoing
+		var out []outboxdb.Outgoing
 		for j, p := range priorities {
-			out = append(out, store.Outgoing{
+			out = append(out, outboxdb.Outgoing{
 				Subject: "s.ü", MsgID: fmt.Sprintf("%d-%d", i, j), Priority: p, Payload: []byte(dbtest.Awkward),
 			})
 		}
@@ -56,12 +58,12 @@ func outboxIsSortedByPriority(t *testing.T, f dbtest.Fixture) {
 func publishedMessagesAreDeletedFromOutbox(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, "a", dbtest.T0),
-		[]store.Outgoing{{MsgID: "1"}, {MsgID: "2"}, {MsgID: "3"}}); err != nil {
+		[]outboxdb.Outgoing{{MsgID: "1"}, {MsgID: "2"}, {MsgID: "3"}}); err != nil {
 		t.Fatal(err)
 	}
 	queued := dbtest.Must(s.Outbox(t.Context(), 10))(t)
-	for _, done := range [][]store.Confirmed{
-		nil, {{Queued: queued[0]}, {Queued: queued[2]}}, {{Queued: queued[0]}, {Queued: store.Queued{ID: 4711}}},
+	for _, done := range [][]outboxdb.Confirmed{
+		nil, {{Queued: queued[0]}, {Queued: queued[2]}}, {{Queued: queued[0]}, {Queued: outboxdb.Queued{ID: 4711}}},
 	} {
 		if _, err := s.Published(t.Context(), dbtest.T0, done); err != nil {
 			t.Fatal(err)
@@ -72,64 +74,64 @@ func publishedMessagesAreDeletedFromOutbox(t *testing.T, f dbtest.Fixture) {
 
 func sequencesOfPublishedAlertsAreStored(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	out := []store.Outgoing{
+	out := []outboxdb.Outgoing{
 		{MsgID: "event"}, {MsgID: "1", AlertID: "a-1", Version: 1}, {MsgID: "2", AlertID: "a-2", Version: 1},
 		{MsgID: "1/2", AlertID: "a-1", Version: 2}, {MsgID: "2/b", AlertID: "a-2", Version: 1, Peer: "site-b"},
 	}
 	if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, "a", dbtest.T0), out); err != nil {
 		t.Fatal(err)
 	}
-	sharing := func(alert string, peer federation.SiteID) store.Sharing {
+	sharing := func(alert string, peer federation.SiteID) outboxdb.Sharing {
 		return dbtest.Must(s.Sharing(t.Context(), alert, peer))(t)
 	}
-	dbtest.Equal(t, "in the outbox", sharing("a-1", "site-b"), store.Sharing{Waiting: true})
+	dbtest.Equal(t, "in the outbox", sharing("a-1", "site-b"), outboxdb.Sharing{Waiting: true})
 	queued := dbtest.Must(s.Outbox(t.Context(), 10))(t)
-	publish := func(at time.Time, done ...store.Confirmed) {
+	publish := func(at time.Time, done ...outboxdb.Confirmed) {
 		t.Helper()
 		if _, err := s.Published(t.Context(), at, done); err != nil {
 			t.Fatal(err)
 		}
 	}
-	publish(dbtest.T0, store.Confirmed{Queued: queued[0], Sequence: 9},
-		store.Confirmed{Queued: queued[1], Sequence: 1 << 40})
-	dbtest.Equal(t, "the first version", sharing("a-1", "site-b"), store.Sharing{
+	publish(dbtest.T0, outboxdb.Confirmed{Queued: queued[0], Sequence: 9},
+		outboxdb.Confirmed{Queued: queued[1], Sequence: 1 << 40})
+	dbtest.Equal(t, "the first version", sharing("a-1", "site-b"), outboxdb.Sharing{
 		Waiting: true, Version: 1, Sequence: 1 << 40, PublishedAt: dbtest.T0,
 	})
-	publish(dbtest.T0, store.Confirmed{Queued: queued[3], Sequence: 1<<40 + 1},
-		store.Confirmed{Queued: queued[1], Sequence: 1 << 40})
+	publish(dbtest.T0, outboxdb.Confirmed{Queued: queued[3], Sequence: 1<<40 + 1},
+		outboxdb.Confirmed{Queued: queued[1], Sequence: 1 << 40})
 	// after the clock was corrected
-	publish(dbtest.After(-time.Second), store.Confirmed{Queued: queued[1], Sequence: 1<<40 + 2},
-		store.Confirmed{Queued: queued[3], Sequence: 1<<40 + 3})
-	dbtest.Equal(t, "the second version", sharing("a-1", "site-b"), store.Sharing{
+	publish(dbtest.After(-time.Second), outboxdb.Confirmed{Queued: queued[1], Sequence: 1<<40 + 2},
+		outboxdb.Confirmed{Queued: queued[3], Sequence: 1<<40 + 3})
+	dbtest.Equal(t, "the second version", sharing("a-1", "site-b"), outboxdb.Sharing{
 		Version: 2, Sequence: 1<<40 + 3, PublishedAt: dbtest.After(-time.Second),
 	})
-	publish(dbtest.After(time.Second), store.Confirmed{Queued: queued[3], Sequence: 7}) // into a recreated stream
-	dbtest.Equal(t, "the second version, sent again", sharing("a-1", "site-b"), store.Sharing{
+	publish(dbtest.After(time.Second), outboxdb.Confirmed{Queued: queued[3], Sequence: 7}) // into a recreated stream
+	dbtest.Equal(t, "the second version, sent again", sharing("a-1", "site-b"), outboxdb.Sharing{
 		Version: 2, Sequence: 7, PublishedAt: dbtest.After(time.Second),
 	})
-	publish(dbtest.T0, store.Confirmed{Queued: queued[4], Sequence: 11})
-	dbtest.Equal(t, "in the outbox for all peers", sharing("a-2", "site-c"), store.Sharing{Waiting: true})
-	dbtest.Equal(t, "a copy for site-b and one in the outbox for all", sharing("a-2", "site-b"), store.Sharing{
+	publish(dbtest.T0, outboxdb.Confirmed{Queued: queued[4], Sequence: 11})
+	dbtest.Equal(t, "in the outbox for all peers", sharing("a-2", "site-c"), outboxdb.Sharing{Waiting: true})
+	dbtest.Equal(t, "a copy for site-b and one in the outbox for all", sharing("a-2", "site-b"), outboxdb.Sharing{
 		Waiting: true, Version: 1, Sequence: 11, PublishedAt: dbtest.T0, Peer: "site-b",
 	})
-	dbtest.Equal(t, "only the copy for site-b", dbtest.Must(s.OwnSharing(t.Context(), "a-2", "site-b"))(t), store.Sharing{
+	dbtest.Equal(t, "only the copy for site-b", dbtest.Must(s.OwnSharing(t.Context(), "a-2", "site-b"))(t), outboxdb.Sharing{
 		Version: 1, Sequence: 11, PublishedAt: dbtest.T0, Peer: "site-b",
 	})
-	publish(dbtest.After(-time.Second), store.Confirmed{Queued: queued[2], Sequence: 1 << 41})
-	dbtest.Equal(t, "the later publication counts", sharing("a-2", "site-b"), store.Sharing{
+	publish(dbtest.After(-time.Second), outboxdb.Confirmed{Queued: queued[2], Sequence: 1 << 41})
+	dbtest.Equal(t, "the later publication counts", sharing("a-2", "site-b"), outboxdb.Sharing{
 		Version: 1, Sequence: 11, PublishedAt: dbtest.T0, Peer: "site-b",
 	})
-	dbtest.Equal(t, "the version for all peers", sharing("a-2", "site-c"), store.Sharing{
+	dbtest.Equal(t, "the version for all peers", sharing("a-2", "site-c"), outboxdb.Sharing{
 		Version: 1, Sequence: 1 << 41, PublishedAt: dbtest.After(-time.Second),
 	})
 	dbtest.Equal(t, "several alerts", dbtest.Must(s.Sharings(t.Context(), []string{"a-1", "a-2", "a-3"}, "", "site-b"))(t),
-		map[string]store.Sharing{"a-1": sharing("a-1", "site-b"), "a-2": sharing("a-2", "site-b")})
-	dbtest.Equal(t, "never shared", sharing("a-3", "site-b"), store.Sharing{})
-	dbtest.Equal(t, "an empty alert ID", sharing("", "site-b"), store.Sharing{})
+		map[string]outboxdb.Sharing{"a-1": sharing("a-1", "site-b"), "a-2": sharing("a-2", "site-b")})
+	dbtest.Equal(t, "never shared", sharing("a-3", "site-b"), outboxdb.Sharing{})
+	dbtest.Equal(t, "an empty alert ID", sharing("", "site-b"), outboxdb.Sharing{})
 }
 
 func TestSharingReportsWhetherStreamStillHoldsAlert(t *testing.T) {
-	s := store.Sharing{Sequence: 5, PublishedAt: dbtest.T0}
+	s := outboxdb.Sharing{Sequence: 5, PublishedAt: dbtest.T0}
 	for name, c := range map[string]struct {
 		made        time.Time
 		first, last uint64
@@ -145,7 +147,7 @@ func TestSharingReportsWhetherStreamStillHoldsAlert(t *testing.T) {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
-	if (store.Sharing{PublishedAt: dbtest.T0}).In(dbtest.T0, 0, 9) {
+	if (outboxdb.Sharing{PublishedAt: dbtest.T0}).In(dbtest.T0, 0, 9) {
 		t.Error("an alert that was never published is in the stream")
 	}
 }
@@ -154,14 +156,14 @@ func TestSharingReportsWhetherStreamStillHoldsAlert(t *testing.T) {
 func sharingIsRecordedInOneTransaction(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, "a", dbtest.T0),
-		[]store.Outgoing{{MsgID: "1", AlertID: "a-1"}}); err != nil {
+		[]outboxdb.Outgoing{{MsgID: "1", AlertID: "a-1"}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(), "DROP TABLE published_alerts"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Published(t.Context(), dbtest.T0,
-		[]store.Confirmed{{Queued: store.Queued{ID: 1, Outgoing: store.Outgoing{AlertID: "a-1"}}, Sequence: 1}}); err == nil {
+		[]outboxdb.Confirmed{{Queued: outboxdb.Queued{ID: 1, Outgoing: outboxdb.Outgoing{AlertID: "a-1"}}, Sequence: 1}}); err == nil {
 		t.Error("no error although the sequence could not be stored")
 	}
 	dbtest.Equal(t, "remaining messages", dbtest.Messages(t, s), []string{"1"})
@@ -173,7 +175,7 @@ func outboxIDsAreNeverReused(t *testing.T, f dbtest.Fixture) {
 	seen := map[int64]bool{}
 	for i := range 3 {
 		if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, fmt.Sprint(i), dbtest.T0),
-			[]store.Outgoing{{MsgID: "m"}}); err != nil {
+			[]outboxdb.Outgoing{{MsgID: "m"}}); err != nil {
 			t.Fatal(err)
 		}
 		id := dbtest.Must(s.Outbox(t.Context(), 1))(t)[0].ID
@@ -190,25 +192,25 @@ func newMessageWithIDOfLostOneStaysInOutbox(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	for i, id := range []string{"replicated", "new"} {
 		at := dbtest.After(time.Duration(i) * time.Minute)
-		if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, id, at), []store.Outgoing{{MsgID: id}}); err != nil {
+		if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, id, at), []outboxdb.Outgoing{{MsgID: id}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	queued := dbtest.Must(s.Outbox(t.Context(), 10))(t)
-	lost := store.Confirmed{Queued: store.Queued{
-		ID: queued[1].ID, Outgoing: store.Outgoing{MsgID: "lost"}, QueuedAt: dbtest.After(time.Second),
+	lost := outboxdb.Confirmed{Queued: outboxdb.Queued{
+		ID: queued[1].ID, Outgoing: outboxdb.Outgoing{MsgID: "lost"}, QueuedAt: dbtest.After(time.Second),
 	}}
-	gone := dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: queued[0]}, lost}))(t)
-	dbtest.Equal(t, "messages that were gone", gone, []store.Confirmed{lost})
+	gone := dbtest.Must(s.Published(t.Context(), dbtest.T0, []outboxdb.Confirmed{{Queued: queued[0]}, lost}))(t)
+	dbtest.Equal(t, "messages that were gone", gone, []outboxdb.Confirmed{lost})
 	dbtest.Equal(t, "remaining messages", dbtest.Messages(t, s), []string{"new"})
 
-	dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: store.Queued{ID: queued[1].ID}}}))(t)
+	dbtest.Must(s.Published(t.Context(), dbtest.T0, []outboxdb.Confirmed{{Queued: outboxdb.Queued{ID: queued[1].ID}}}))(t)
 	dbtest.Equal(t, "after a call with the ID alone", dbtest.Messages(t, s), []string(nil))
 }
 
 // forwardedMessage returns the message that forwards a version of an alert of site-b.
-func forwardedMessage(version int, withdraws bool) store.Outgoing {
-	return store.Outgoing{
+func forwardedMessage(version int, withdraws bool) outboxdb.Outgoing {
+	return outboxdb.Outgoing{
 		Subject: "s", MsgID: fmt.Sprint("passed ", version), AlertID: federation.ForwardedAlertID("site-b", "1"),
 		Version: version, Withdraws: withdraws, Payload: []byte("as it was signed"), Proof: &federation.Proof{
 			Site: "site-b", Subject: "signed under", Headers: map[string]string{
@@ -221,8 +223,8 @@ func forwardedMessage(version int, withdraws bool) store.Outgoing {
 func forwardedMessageKeepsProof(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	a := dbtest.Received(t, "1")
-	forward := func(out store.Outgoing) func([]store.ReceivedAlert) []store.Outgoing {
-		return func([]store.ReceivedAlert) []store.Outgoing { return []store.Outgoing{out} }
+	forward := func(out outboxdb.Outgoing) func([]intake.ReceivedAlert) []outboxdb.Outgoing {
+		return func([]intake.ReceivedAlert) []outboxdb.Outgoing { return []outboxdb.Outgoing{out} }
 	}
 	want := forwardedMessage(1, false)
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, forward(want)))(t)
@@ -234,7 +236,7 @@ func forwardedMessageKeepsProof(t *testing.T, f dbtest.Fixture) {
 
 	// If the origin retracts an alert, its earlier versions leave the outbox, even if this site rejects the new
 	// version.
-	refused := store.RejectedAlert{OriginSite: "site-b", OriginID: "1", Version: 2, RaisedAt: dbtest.T0, At: dbtest.T0}
+	refused := deliverydb.RejectedAlert{OriginSite: "site-b", OriginID: "1", Version: 2, RaisedAt: dbtest.T0, At: dbtest.T0}
 	dbtest.Must(s.ReceiveAlerts(t.Context(), nil, forward(forwardedMessage(2, true)), refused))(t)
 	queued = dbtest.Must(s.Outbox(t.Context(), 10))(t)
 	if len(queued) != 1 || queued[0].Version != 2 {
@@ -250,10 +252,10 @@ func forwardedMessageKeepsProof(t *testing.T, f dbtest.Fixture) {
 func oldForwardRecordsAreDeleted(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	for i, at := range []time.Time{dbtest.T0, dbtest.After(time.Hour)} {
-		own := store.Outgoing{AlertID: fmt.Sprint("own-", i), Version: 1}
-		dbtest.Must(s.Published(t.Context(), at, []store.Confirmed{
-			{Queued: store.Queued{Outgoing: forwardedMessage(i+1, false)}, Sequence: 1},
-			{Queued: store.Queued{Outgoing: own}, Sequence: 2}, {Queued: store.Queued{Outgoing: forwardedMessage(9, true)}},
+		own := outboxdb.Outgoing{AlertID: fmt.Sprint("own-", i), Version: 1}
+		dbtest.Must(s.Published(t.Context(), at, []outboxdb.Confirmed{
+			{Queued: outboxdb.Queued{Outgoing: forwardedMessage(i+1, false)}, Sequence: 1},
+			{Queued: outboxdb.Queued{Outgoing: own}, Sequence: 2}, {Queued: outboxdb.Queued{Outgoing: forwardedMessage(9, true)}},
 		}))(t)
 	}
 	places := func(alert string) int { return len(dbtest.Must(s.Places(t.Context(), alert, 100))(t)) }

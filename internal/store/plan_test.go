@@ -18,10 +18,13 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
@@ -319,7 +322,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"CountUnacknowledged": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.CountUnacknowledged(ctx, dbtest.After(5000*time.Second), store.Acknowledged{
+			_, err := s.CountUnacknowledged(ctx, dbtest.After(5000*time.Second), deliverydb.Acknowledged{
 				Severities: []federation.Severity{federation.High}, Sequence: 7, Recipients: []federation.SiteID{"", peer},
 			})
 			return err
@@ -365,7 +368,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"RaiseAlerts": one(func(ctx context.Context, s *store.Store) error {
-			records := []store.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
+			records := []intake.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
 				Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.New().String(), late),
 				ID:    "finding", Hash: strings.Repeat("a", 64),
 			}}}
@@ -382,13 +385,13 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 		}),
 		"UpdateAlert": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.UpdateAlert(ctx, "", alert.ID, federation.AlertPatch{Status: federation.Investigating}, late,
-				func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil })
+				func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil })
 			return err
 		}),
 		"ReceiveAlerts": one(func(ctx context.Context, s *store.Store) error {
 			newer := other
 			newer.Version = 9
-			_, err := s.ReceiveAlerts(ctx, []federation.Alert{newer}, nil, store.RejectedAlert{
+			_, err := s.ReceiveAlerts(ctx, []federation.Alert{newer}, nil, deliverydb.RejectedAlert{
 				OriginSite: peer, OriginID: "n", Version: 1, RaisedAt: late, At: late,
 			})
 			return err
@@ -412,7 +415,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"SaveRejectedAlerts": one(func(ctx context.Context, s *store.Store) error {
-			return s.SaveRejectedAlerts(ctx, store.RejectedAlert{
+			return s.SaveRejectedAlerts(ctx, deliverydb.RejectedAlert{
 				OriginSite: peer, OriginID: "m", Version: 1, RaisedAt: late, At: late,
 			})
 		}),
@@ -470,22 +473,22 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"Published": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.Published(ctx, late, []store.Confirmed{
-				{Queued: store.Queued{ID: 1, Outgoing: store.Outgoing{AlertID: alert.ID, Version: 1}}, Sequence: 1},
+			_, err := s.Published(ctx, late, []outboxdb.Confirmed{
+				{Queued: outboxdb.Queued{ID: 1, Outgoing: outboxdb.Outgoing{AlertID: alert.ID, Version: 1}}, Sequence: 1},
 			})
 			return err
 		}),
 		"Resend": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.Resend(ctx, peer, []string{alert.ID}, late, func(a federation.Alert) (store.Outgoing, bool, error) {
-				return store.Outgoing{AlertID: a.ID, Version: 9, Peer: peer}, true, nil
+			_, err := s.Resend(ctx, peer, []string{alert.ID}, late, func(a federation.Alert) (outboxdb.Outgoing, bool, error) {
+				return outboxdb.Outgoing{AlertID: a.ID, Version: 9, Peer: peer}, true, nil
 			})
 			return err
 		}),
 		"ConfirmReconciliations": one(func(ctx context.Context, s *store.Store) error {
-			of := store.PeerDirection{Peer: peer, Direction: federation.Outbound}
+			of := deliverydb.PeerDirection{Peer: peer, Direction: federation.Outbound}
 			result := federation.Reconciliation{At: dbtest.T0, From: dbtest.T0, Until: dbtest.T0}
 			return errors.Join(s.RecordReconciliation(ctx, peer, of.Direction, result),
-				s.ConfirmReconciliations(ctx, map[store.PeerDirection]time.Time{of: late}))
+				s.ConfirmReconciliations(ctx, map[deliverydb.PeerDirection]time.Time{of: late}))
 		}),
 		"LastReconciliation": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.LastReconciliation(ctx, peer, federation.Inbound)
@@ -496,8 +499,8 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 				federation.Reconciliation{At: late, From: dbtest.T0, Until: late})
 		}),
 		"RecordPeerRejections": one(func(ctx context.Context, s *store.Store) error {
-			return s.RecordPeerRejections(ctx, []store.PeerRejection{
-				{Peer: peer, Sequence: 1, PublishedAt: late, At: dbtest.After(store.PeerRejectionAge)},
+			return s.RecordPeerRejections(ctx, []deliverydb.PeerRejection{
+				{Peer: peer, Sequence: 1, PublishedAt: late, At: dbtest.After(deliverydb.PeerRejectionAge)},
 			})
 		}),
 		"PeerRejections": one(func(ctx context.Context, s *store.Store) error {
@@ -512,7 +515,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"CountPeerRejections": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.CountPeerRejections(ctx, peer, store.StreamPart{
+			_, err := s.CountPeerRejections(ctx, peer, deliverydb.StreamPart{
 				Subjects: []string{"s"}, First: 1, Last: 50, Since: dbtest.T0,
 			})
 			return err
@@ -565,7 +568,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 		}),
 		"ShareDueAlerts": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.ShareDueAlerts(ctx, dbtest.Own.ID, federation.Gate{}, late, 50,
-				func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil })
+				func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil })
 			return err
 		}),
 		"FindAlerts": {
@@ -580,8 +583,8 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			},
 		},
 		"AppendEntry": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.AppendEntry(ctx, dbtest.Own.ID, alert.ID, late, func([]federation.Entry) (store.NewEntry, error) {
-				return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "later"}}, nil
+			_, err := s.AppendEntry(ctx, dbtest.Own.ID, alert.ID, late, func([]federation.Entry) (logdb.NewEntry, error) {
+				return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "later"}}, nil
 			})
 			return err
 		}),
@@ -594,7 +597,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"EntriesFor": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.EntriesFor(ctx, dbtest.Own.ID, peer, store.EntriesRequest{}, dbtest.EveryGate, late, 5000,
+			_, err := s.EntriesFor(ctx, dbtest.Own.ID, peer, logsync.EntriesRequest{}, dbtest.EveryGate, late, 5000,
 				func(*federation.Entry) {})
 			return err
 		}),
@@ -603,7 +606,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 				ID: "new", Site: peer, About: federation.AboutAlert(dbtest.Own.ID, alert.ID), Order: 9, At: late,
 				TLP: federation.TLPAmber,
 			}
-			_, err := s.StoreEntries(ctx, dbtest.Own.ID, peer, 0, store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1},
+			_, err := s.StoreEntries(ctx, dbtest.Own.ID, peer, 0, logsync.EntriesPage{Entries: []federation.Entry{e}, Upto: 1},
 				late, func(federation.Entry, int64) error { return nil })
 			return err
 		}),
@@ -642,7 +645,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}, func(ctx context.Context, s *store.Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
 		"FindAudit": {func(ctx context.Context, s *store.Store) error {
-			_, _, err := s.FindAudit(ctx, store.AuditQuery{Limit: 50})
+			_, _, err := s.FindAudit(ctx, accessdb.AuditQuery{Limit: 50})
 			return err
 		}, func(ctx context.Context, s *store.Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
 		"VerifyAudit": one(func(ctx context.Context, s *store.Store) error { _, err := s.VerifyAudit(ctx, nil); return err }),
@@ -659,8 +662,8 @@ func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
 	alert, other := dbtest.AlertOf(t, "mine", dbtest.T0), dbtest.Received(t, "1")
 	// a row must be much larger than its index entry
 	alert.RawLog, other.RawLog = strings.Repeat("x", 800), strings.Repeat("x", 800)
-	out := store.Outgoing{MsgID: "m", AlertID: alert.ID, Version: 1, Subject: "s", Payload: []byte(alert.RawLog)}
-	if _, _, err := s.RaiseAlert(t.Context(), alert, []store.Outgoing{out}); err != nil {
+	out := outboxdb.Outgoing{MsgID: "m", AlertID: alert.ID, Version: 1, Subject: "s", Payload: []byte(alert.RawLog)}
+	if _, _, err := s.RaiseAlert(t.Context(), alert, []outboxdb.Outgoing{out}); err != nil {
 		t.Fatal(err)
 	}
 	for _, finding := range []string{"1", "2"} { // so that each table has rows
@@ -671,15 +674,15 @@ func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
 	dbtest.Echoed(t, s, federation.Answered, dbtest.T0)
 	dbtest.Echoed(t, s, federation.Answered, dbtest.After(time.Minute))
 	dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour), dbtest.Ages))(t)
-	refused := store.RejectedAlert{OriginSite: "site-b", OriginID: "r", Version: 1, RaisedAt: dbtest.T0, At: dbtest.T0}
+	refused := deliverydb.RejectedAlert{OriginSite: "site-b", OriginID: "r", Version: 1, RaisedAt: dbtest.T0, At: dbtest.T0}
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{other}, nil, refused))(t)
 	dbtest.Must(s.Resend(t.Context(), "site-b", []string{alert.ID}, dbtest.T0,
-		func(federation.Alert) (store.Outgoing, bool, error) { return out, true, nil }))(t)
-	dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{
-		{Queued: store.Queued{ID: 1, Outgoing: out}, Sequence: 1},
+		func(federation.Alert) (outboxdb.Outgoing, bool, error) { return out, true, nil }))(t)
+	dbtest.Must(s.Published(t.Context(), dbtest.T0, []outboxdb.Confirmed{
+		{Queued: outboxdb.Queued{ID: 1, Outgoing: out}, Sequence: 1},
 	}))(t)
 	for _, err := range []error{
-		s.RecordPeerRejections(t.Context(), []store.PeerRejection{
+		s.RecordPeerRejections(t.Context(), []deliverydb.PeerRejection{
 			{Peer: "site-b", Sequence: 1, PublishedAt: dbtest.T0, Subject: "s", AlertID: alert.ID, At: dbtest.T0},
 		}),
 	} {
@@ -689,8 +692,8 @@ func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.AppendAudit(t, s, "a")
 	dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, alert.ID, dbtest.T0,
-		func([]federation.Entry) (store.NewEntry, error) {
-			return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: strings.Repeat("x", 90)}}, nil
+		func([]federation.Entry) (logdb.NewEntry, error) {
+			return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: strings.Repeat("x", 90)}}, nil
 		}))(t)
 	grow(t, s)
 

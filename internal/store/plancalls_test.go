@@ -9,7 +9,11 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/match"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -195,7 +199,7 @@ func init() {
 	moreCalls["ApplyPolicy"] = one(func(ctx context.Context, s *store.Store) error {
 		s.FollowPolicy(dbtest.Own.ID, false) // the following calls use the policy
 		data, sum := dbtest.FileContent(1, 7)
-		if _, err := s.StoreFilePart(ctx, store.FilePart{File: sum, Data: data}, dbtest.T0); err != nil {
+		if _, err := s.StoreFilePart(ctx, logdb.FilePart{File: sum, Data: data}, dbtest.T0); err != nil {
 			return err
 		}
 		if err := s.FinishFile(ctx, sum, sum, int64(len(data)), dbtest.T0); err != nil {
@@ -287,15 +291,15 @@ func init() {
 	add := func(name string, call func(context.Context, *store.Store) error) {
 		moreCalls[name] = append(moreCalls[name], call)
 	}
-	selection := func(text string) (store.Selection, error) {
+	selection := func(text string) (querydb.Selection, error) {
 		q, err := query.Parse(text, dbtest.T0, "")
-		return store.Selection{Query: q, Own: dbtest.Own.ID}, err
+		return querydb.Selection{Query: q, Own: dbtest.Own.ID}, err
 	}
 	for _, text := range []string{"severity:high", "status:new severity:high", "source:wazuh", "ioc:203.0.113.0/24",
 		"field.team:finance,legal", "status:new field.team:*", "verdict:>=suspicious", "status:needs_work severity:high"} {
 		add("QueryAlerts", func(ctx context.Context, s *store.Store) error {
 			of, err := selection(text)
-			_, queryErr := s.QueryAlerts(ctx, of, store.PageRequest{})
+			_, queryErr := s.QueryAlerts(ctx, of, querydb.PageRequest{})
 			return errors.Join(err, queryErr)
 		})
 	}
@@ -367,7 +371,7 @@ func init() {
 
 // callsWithoutOrigin returns the calls for the work on alerts whose origin is away.
 func callsWithoutOrigin(own, received federation.Alert) map[string][]func(context.Context, *store.Store) error {
-	q := store.SignedQuery{Own: dbtest.Own.ID, Origin: "site-b", Peer: "site-c"}
+	q := audiencedb.SignedQuery{Own: dbtest.Own.ID, Origin: "site-b", Peer: "site-c"}
 	return map[string][]func(context.Context, *store.Store) error{
 		"AlertReaders": {func(ctx context.Context, s *store.Store) error {
 			_, errOwn := s.AlertReaders(ctx, q.Own, own.ID, federation.Gates{})
@@ -383,7 +387,7 @@ func callsWithoutOrigin(own, received federation.Alert) map[string][]func(contex
 			return err
 		}},
 		"ReceiveBatch": {func(ctx context.Context, s *store.Store) error {
-			_, err := s.ReceiveBatch(ctx, store.ReceivedBatch{Alerts: []federation.Alert{received}, IsLate: true})
+			_, err := s.ReceiveBatch(ctx, intake.ReceivedBatch{Alerts: []federation.Alert{received}, IsLate: true})
 			return err
 		}},
 	}
@@ -395,7 +399,7 @@ func init() {
 			defer smallWindows(s)()
 			terms, err := query.ParseStored(text, dbtest.After(time.Hour))
 			if err == nil {
-				_, _, err = s.TallyRules(ctx, store.Selection{Query: terms, Own: dbtest.Own.ID})
+				_, _, err = s.TallyRules(ctx, querydb.Selection{Query: terms, Own: dbtest.Own.ID})
 			}
 			return err
 		})

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
@@ -28,7 +27,7 @@ func listsUseIndexes(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	for batch := range 20 {
 		as := make([]federation.Alert, 200)
-		out := make([]store.Outgoing, 20)
+		out := make([]outboxdb.Outgoing, 20)
 		for i := range as {
 			n := batch*200 + i
 			as[i] = dbtest.Received(t, fmt.Sprint(n))
@@ -44,7 +43,7 @@ func listsUseIndexes(t *testing.T, f dbtest.Fixture) {
 			}
 		}
 		for i := range out {
-			out[i] = store.Outgoing{MsgID: fmt.Sprint(batch, i), Priority: i % 5}
+			out[i] = outboxdb.Outgoing{MsgID: fmt.Sprint(batch, i), Priority: i % 5}
 		}
 		dbtest.Must(s.ReceiveAlerts(t.Context(), as, nil))(t)
 		if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, fmt.Sprint(batch), dbtest.T0), out); err != nil {

@@ -6,6 +6,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -48,7 +52,7 @@ func gateIsSetForPeer(t *testing.T, f dbtest.Fixture) {
 
 	got := dbtest.Must(s.SetGate(t.Context(), "site-c", federation.Outbound, awkwardGate,
 		dbtest.T0.Add(time.Nanosecond)))(t)
-	want := store.PeerGate{Peer: "site-c", Direction: federation.Outbound, GateSetting: awkwardGate, UpdatedAt: dbtest.T0}
+	want := policydb.PeerGate{Peer: "site-c", Direction: federation.Outbound, GateSetting: awkwardGate, UpdatedAt: dbtest.T0}
 	dbtest.Equal(t, "the answer", got, want)
 	dbtest.Equal(t, "outbound, for a known and an unknown peer", gates(t, s, federation.Outbound),
 		federation.Gates{Default: openGate, Peers: map[federation.SiteID]federation.Gate{
@@ -61,7 +65,7 @@ func gateIsSetForPeer(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.SetGate(t.Context(), "site-c", federation.Outbound,
 		federation.GateSetting{ExceptSources: []string{"ids"}}, dbtest.After(time.Second)))(t)
 	all := dbtest.Must(s.PeerGates(t.Context()))(t)
-	dbtest.Equal(t, "all", all, []store.PeerGate{
+	dbtest.Equal(t, "all", all, []policydb.PeerGate{
 		{
 			Peer: "site-b", Direction: federation.Inbound, GateSetting: federation.GateSetting{Sources: []string{},
 				ExceptSources: []string{}, StripIOCs: []federation.IOCType{}}, UpdatedAt: dbtest.T0,
@@ -108,7 +112,7 @@ func gateIsReset(t *testing.T, f dbtest.Fixture) {
 
 func concurrentSetGateStoresOneCompleteGate(t *testing.T, f dbtest.Fixture) {
 	stores := f.Replicas(t, 4)
-	dbtest.AtOnce(t, len(stores), func(i int) (store.PeerGate, error) {
+	dbtest.AtOnce(t, len(stores), func(i int) (policydb.PeerGate, error) {
 		source := string(rune('a' + i))
 		return stores[i].SetGate(t.Context(), "site-b", federation.Outbound,
 			federation.GateSetting{Sources: []string{source}, ExceptSources: []string{source + source}}, dbtest.T0)
@@ -123,7 +127,7 @@ func newInboundGateDeletesRejections(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	other := dbtest.Rejected("3", 1, "source")
 	other.OriginSite = "site-c"
-	dbtest.Reject(t, s, nil, dbtest.Rejected("1", 1, "source"), dbtest.Rejected("2", 1, store.RuleDeadLetter), other)
+	dbtest.Reject(t, s, nil, dbtest.Rejected("1", 1, "source"), dbtest.Rejected("2", 1, deliverydb.RuleDeadLetter), other)
 	left := func() []string {
 		var ids []string
 		for _, origin := range []federation.SiteID{"site-b", "site-c"} {
@@ -151,10 +155,10 @@ func updateGateKeepsOtherFields(t *testing.T, f dbtest.Fixture) {
 	want.StripIOCs = []federation.IOCType{federation.Domain, federation.IP}
 	got := dbtest.Must(s.UpdateGate(t.Context(), "site-b", federation.Outbound,
 		federation.GatePatch{StripIOCs: &[]federation.IOCType{"ip", "domain", "ip"}}, dbtest.After(time.Second)))(t)
-	dbtest.Equal(t, "the answer", got, store.PeerGate{
+	dbtest.Equal(t, "the answer", got, policydb.PeerGate{
 		Peer: "site-b", Direction: federation.Outbound, GateSetting: want, UpdatedAt: dbtest.After(time.Second),
 	})
-	dbtest.Equal(t, "the stored gate", dbtest.Must(s.PeerGates(t.Context()))(t), []store.PeerGate{got})
+	dbtest.Equal(t, "the stored gate", dbtest.Must(s.PeerGates(t.Context()))(t), []policydb.PeerGate{got})
 }
 
 func updateGateRejectsInvalidResult(t *testing.T, f dbtest.Fixture) {
@@ -167,7 +171,7 @@ func updateGateRejectsInvalidResult(t *testing.T, f dbtest.Fixture) {
 	if !fault.Is(err, fault.Invalid) || fault.Of(err).Fields[0].Name != "except_sources[0]" {
 		t.Errorf("a source in both lists: %v", err)
 	}
-	dbtest.Equal(t, "the gate afterwards", dbtest.Must(s.PeerGates(t.Context()))(t), []store.PeerGate{old})
+	dbtest.Equal(t, "the gate afterwards", dbtest.Must(s.PeerGates(t.Context()))(t), []policydb.PeerGate{old})
 }
 
 // Each store changes another field of the same gate at the same time. The gate does not exist before.
@@ -182,7 +186,7 @@ func concurrentGateUpdatesAllApply(t *testing.T, f dbtest.Fixture) {
 	}
 	stores := f.Replicas(t, len(patches))
 	for _, peer := range []federation.SiteID{"site-b", "site-c", "site-d", "site-e", "site-f"} {
-		dbtest.AtOnce(t, len(stores), func(i int) (store.PeerGate, error) {
+		dbtest.AtOnce(t, len(stores), func(i int) (policydb.PeerGate, error) {
 			return stores[i].UpdateGate(t.Context(), peer, federation.Outbound, patches[i], dbtest.T0)
 		})
 		dbtest.Equal(t, string(peer), gates(t, stores[0], federation.Outbound).For(peer), want.Over(openGate))
@@ -194,7 +198,7 @@ func updateGateDeletesRejections(t *testing.T, f dbtest.Fixture) {
 	dbtest.Reject(t, s, nil, dbtest.Rejected("1", 1, "source"))
 	dbtest.Must(s.UpdateGate(t.Context(), "site-b", federation.Inbound, federation.GatePatch{Sources: new([]string)},
 		dbtest.T0))(t)
-	dbtest.Equal(t, "rejected alerts", dbtest.Must(s.RejectedAlerts(t.Context(), "site-b"))(t), []store.RejectedAlert{})
+	dbtest.Equal(t, "rejected alerts", dbtest.Must(s.RejectedAlerts(t.Context(), "site-b"))(t), []deliverydb.RejectedAlert{})
 }
 
 // A new gate applies to all alerts that any replica raises afterwards.
@@ -204,9 +208,9 @@ func newGateAppliesImmediately(t *testing.T, f dbtest.Fixture) {
 		dbtest.Must(stores[0].SetGate(t.Context(), "site-b", federation.Outbound, federation.GateSetting{MinSeverity: least},
 			dbtest.After(0)))(t)
 		raised := dbtest.Raise(t, stores[1],
-			store.NewRecord{Record: federation.Record{Alert: dbtest.AlertOf(t, string(least), dbtest.T0)},
-				Share: func(g federation.Gates, _ federation.Alert) ([]store.Outgoing, error) {
-					return []store.Outgoing{{MsgID: string(g.For("site-b").MinSeverity)}}, nil
+			intake.NewRecord{Record: federation.Record{Alert: dbtest.AlertOf(t, string(least), dbtest.T0)},
+				Share: func(g federation.Gates, _ federation.Alert) ([]outboxdb.Outgoing, error) {
+					return []outboxdb.Outgoing{{MsgID: string(g.For("site-b").MinSeverity)}}, nil
 				}})
 		dbtest.Equal(t, "the gate", raised.Gates.For("site-b").MinSeverity, least)
 		dbtest.Equal(t, "messages", dbtest.Messages(t, stores[1])[2*i], string(least)) // an event follows each

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,7 +22,7 @@ func TestOlderPeersOnEveryDatabase(t *testing.T) {
 
 func holdFollowsLastHeartbeatOfPeer(t *testing.T, f dbtest.Fixture) {
 	s, own, at := f.Migrated(t), dbtest.Own.ID, dbtest.T0
-	hear := func(peer federation.SiteID, isOlder, isLeaving bool) store.GossipResult {
+	hear := func(peer federation.SiteID, isOlder, isLeaving bool) meshdb.GossipResult {
 		at = at.Add(time.Second)
 		g := dbtest.GossipOf(peer, at)
 		g.SiteName, g.Leaving = string(peer), isLeaving
@@ -69,14 +71,14 @@ func olderPeerReadsOnlyErasuresUntilItsUpgrade(t *testing.T, f dbtest.Fixture) {
 	watched := dbtest.WatchedFor(insider, "")
 	watched.Site = lostOrigin
 	dbtest.Must(origin.AddIndicators(ctx, lostOrigin, []federation.Indicator{watched}, m.now()))(t)
-	dbtest.Must(origin.Erase(ctx, lostOrigin, store.NewErasure{Target: federation.EraseAlert, ID: erased}, m.now()))(t)
+	dbtest.Must(origin.Erase(ctx, lostOrigin, upkeep.NewErasure{Target: federation.EraseAlert, ID: erased}, m.now()))(t)
 
 	var after int64
 	read := func(hold federation.HoldReason) (kinds []federation.EntryKind) {
 		gate := dbtest.EveryGate
 		gate.Hold = hold
 		for more := true; more; {
-			page := dbtest.Must(origin.EntriesFor(ctx, lostOrigin, "paris", store.EntriesRequest{After: after}, gate, m.now(), 4000, signEntry))(t)
+			page := dbtest.Must(origin.EntriesFor(ctx, lostOrigin, "paris", logsync.EntriesRequest{After: after}, gate, m.now(), 4000, signEntry))(t)
 			for _, e := range page.Entries {
 				kinds = append(kinds, e.Kind)
 			}

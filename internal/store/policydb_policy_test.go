@@ -8,8 +8,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -114,12 +115,12 @@ func publishedPolicyGetsNextNumber(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "number after the one of site-b", dbtest.Publish(t, s, federation.Policy{}, dbtest.T0).Number,
 		int64(14))
 	got := dbtest.Must(s.Policy(t.Context()))(t)
-	want := store.Policy{
+	want := policydb.Policy{
 		Publisher: dbtest.Own.ID, Number: 14, SHA256: federation.PolicyDigest(dbtest.PolicyFiles()),
 		Files: dbtest.PolicyFiles(), PublishedAt: dbtest.T0, AppliedAt: dbtest.T0, GateChangedAt: dbtest.T0,
 		Rules: federation.Policy{}.Canonical(),
 	}
-	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(store.Policy{}, "EntryID")); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(policydb.Policy{}, "EntryID")); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	for i, p := range []federation.PolicyState{
@@ -143,7 +144,7 @@ func policyIsNewestOnlyAfterWholeLogWasRead(t *testing.T, f dbtest.Fixture) {
 	for range 3 {
 		dbtest.Publish(t, publisher, federation.Policy{}, dbtest.T0)
 	}
-	page := dbtest.Must(publisher.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", store.EntriesRequest{},
+	page := dbtest.Must(publisher.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", logsync.EntriesRequest{},
 		dbtest.EveryGate, dbtest.T0, 1000, func(*federation.Entry) {}))(t)
 	if len(page.Entries) == 0 || !page.More {
 		t.Fatalf("got %d entries, more: %t", len(page.Entries), page.More)
@@ -156,7 +157,7 @@ func policyIsNewestOnlyAfterWholeLogWasRead(t *testing.T, f dbtest.Fixture) {
 	if _, isComplete, err := s.NewestPolicy(t.Context(), "site-b"); err != nil || isComplete {
 		t.Errorf("after the first page: complete %t, %v", isComplete, err)
 	}
-	rest := dbtest.Must(publisher.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", store.EntriesRequest{After: page.Upto},
+	rest := dbtest.Must(publisher.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", logsync.EntriesRequest{After: page.Upto},
 		dbtest.EveryGate, dbtest.T0, 100_000, func(*federation.Entry) {}))(t)
 	dbtest.Must(s.StoreEntries(t.Context(), "site-b", dbtest.Own.ID, page.Upto, rest, dbtest.T0, accept))(t)
 	newest, isComplete, err := s.NewestPolicy(t.Context(), "site-b")

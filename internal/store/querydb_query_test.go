@@ -11,6 +11,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -54,7 +57,7 @@ func newQueue(t *testing.T, f dbtest.Fixture) queue {
 	q.ids["e"] = e.ID
 	dbtest.Must(q.UpdateAlert(t.Context(), dbtest.Own.ID, q.ids["d"],
 		federation.AlertPatch{Status: federation.FalsePositive, Reason: "our scanner"}, dbtest.After(time.Hour),
-		func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }))(t)
+		func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }))(t)
 	first := q.write("a", federation.EntryOwner, federation.OwnerBody{Owner: "Ana"})
 	q.write("a", federation.EntryOwner, federation.OwnerBody{Owner: "Bo", Replaces: []string{first}})
 	first = q.write("b", federation.EntryOwner, federation.OwnerBody{Owner: "Ana"})
@@ -77,11 +80,11 @@ func newQueue(t *testing.T, f dbtest.Fixture) queue {
 
 func (q queue) write(letter string, kind federation.EntryKind, body any) (id string) {
 	return dbtest.Must(q.AppendEntry(q.t.Context(), dbtest.Own.ID, q.ids[letter], dbtest.T0,
-		func([]federation.Entry) (store.NewEntry, error) { return store.NewEntry{Kind: kind, Body: body}, nil }))(q.t).ID
+		func([]federation.Entry) (logdb.NewEntry, error) { return logdb.NewEntry{Kind: kind, Body: body}, nil }))(q.t).ID
 }
 
-func (q queue) selection(text string) store.Selection {
-	return store.Selection{
+func (q queue) selection(text string) querydb.Selection {
+	return querydb.Selection{
 		Query: dbtest.Must(query.Parse(text, dbtest.T0, "Ana"))(q.t), Own: dbtest.Own.ID, Time: time.Hour,
 		Watched: []match.Question{match.Indicator("domain", "example.org"), match.Indicator("domain", "long.example")},
 	}
@@ -132,7 +135,7 @@ func termsSelectAlerts(t *testing.T, f dbtest.Fixture) {
 			"id:" + q.ids["c"][28:]: "c", q.ids["c"][28:]: "c", "status:=new": "abce",
 			"192.0.2.54": "b", "192.0.2.5": "", "92.0.2.54": "", "wildcards:off 192.0.2.5": "b",
 		} {
-			page := dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), store.PageRequest{Sort: federation.OldestFirst}))(t)
+			page := dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), querydb.PageRequest{Sort: federation.OldestFirst}))(t)
 			if got := letters(page.Items); got != want || page.Total != len(want) || page.More {
 				t.Errorf("%s with windows of %d: got %q, %+v, want %q", text, limit, got, page.QueryTotal, want)
 			}
@@ -157,7 +160,7 @@ func pagesAndTotalsCoverAllMatches(t *testing.T, f dbtest.Fixture) {
 			for _, limit := range []int{1, 2, 1000} {
 				q.limit(limit)
 				for _, uncounted := range []bool{false, true} {
-					got := q.pages(text, store.PageRequest{Sort: order, Limit: 2, Uncounted: uncounted}, len(want))
+					got := q.pages(text, querydb.PageRequest{Sort: order, Limit: 2, Uncounted: uncounted}, len(want))
 					dbtest.Equal(t, fmt.Sprint(text, " by ", order, " with windows of ", limit), got, want)
 				}
 			}
@@ -166,7 +169,7 @@ func pagesAndTotalsCoverAllMatches(t *testing.T, f dbtest.Fixture) {
 }
 
 // pages returns the letters on all pages of a query with n matches, and checks the totals.
-func (q queue) pages(text string, r store.PageRequest, n int) (got string) {
+func (q queue) pages(text string, r querydb.PageRequest, n int) (got string) {
 	isIndexed := !strings.HasPrefix(text, "-") // a word is always counted to the end
 	for more := true; more; more = !r.After.IsZero() {
 		page := dbtest.Must(q.QueryAlerts(q.t.Context(), q.selection(text), r))(q.t)
@@ -186,7 +189,7 @@ func stoppedSearchSaysHowFarItCame(t *testing.T, f dbtest.Fixture) {
 	of := q.selection("hash")
 	of.Time = 0
 	var got []string
-	for r, more := (store.PageRequest{}), true; more; more = !r.After.IsZero() {
+	for r, more := (querydb.PageRequest{}), true; more; more = !r.After.IsZero() {
 		page := dbtest.Must(q.QueryAlerts(t.Context(), of, r))(t)
 		got, r.After = append(got, fmt.Sprint(letters(page.Items), page.More, page.SearchedTo)), page.Next
 	}
@@ -211,7 +214,7 @@ func groupsCoverAllMatches(t *testing.T, f dbtest.Fixture) {
 func relatedAlertsHaveVerdictsAndCases(t *testing.T, f dbtest.Fixture) {
 	q := newQueue(t, f)
 	c := dbtest.Must(q.Alert(t.Context(), q.ids["c"]))(t)
-	id := dbtest.OpenCase(t, q.Store, dbtest.OpenedAs("Lateral movement", federation.High), store.NewEntry{
+	id := dbtest.OpenCase(t, q.Store, dbtest.OpenedAs("Lateral movement", federation.High), logdb.NewEntry{
 		Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, c))(t),
 	})
 	r := dbtest.Must(q.RelatedAlerts(t.Context(), dbtest.Own.ID, q.ids["a"]))(t)
@@ -230,7 +233,7 @@ func emptyResultsHaveHints(t *testing.T, f dbtest.Fixture) {
 		"origin:londn": "not know origin:londn", "source:suricatta": "suricata,", "bea.*": "the dot", `"bea*"`: "In quotes",
 		"source:=wazuh": "Other sites", "source:edr severity:info": "", "ioc:10.9.0.1": "", "origin:peers severity:info": "",
 	} {
-		got := strings.Join(dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), store.PageRequest{}))(t).Hints, "\n")
+		got := strings.Join(dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), querydb.PageRequest{}))(t).Hints, "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}

@@ -3,8 +3,8 @@ package store_test
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -14,8 +14,8 @@ func ownersAreListedOnce(t *testing.T, f dbtest.Fixture) {
 	q := newQueue(t, f)
 	for _, owner := range []string{"Zoe", "", "Carla", "Zoe"} {
 		if _, err := q.AppendEntry(t.Context(), "site-x", q.ids["a"], dbtest.T0,
-			func([]federation.Entry) (store.NewEntry, error) {
-				return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
+			func([]federation.Entry) (logdb.NewEntry, error) {
+				return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
 			}); err != nil {
 			t.Fatal(err)
 		}

@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -30,18 +32,18 @@ func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 	}
 	set := func(letter string, status federation.AlertStatus) {
 		dbtest.Must(q.UpdateAlert(ctx, dbtest.Own.ID, q.ids[letter], federation.AlertPatch{Status: status}, dbtest.T0,
-			func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }))(t)
+			func(_, _ federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }))(t)
 	}
 	inCase := dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, dbtest.Must(q.Alert(ctx, q.ids["j"]))(t)))(t)
 	dbtest.OpenCase(t, q.Store, dbtest.OpenedAs("Beacons", federation.High),
-		store.NewEntry{Kind: federation.EntryCaseAlert, Body: inCase})
+		logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: inCase})
 	set("f", federation.Triaged)
 	set("g", federation.Resolved)
 	set("g", federation.New)
 	q.write("d", federation.EntryNote, federation.NoteBody{Text: "seen here too"})
 	q.write("e", federation.EntryOwner, federation.OwnerBody{Owner: "Ana"})
-	note := func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "x"}}, nil
+	note := func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "x"}}, nil
 	}
 	byFunction := access.WithChangeRecord(ctx,
 		access.NewChangeRecord(access.Entry{ID: dbtest.NewID(t), At: dbtest.T0, Kind: access.KindFunction, Name: "function:geo"}))
@@ -55,7 +57,7 @@ func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 			"status:needs_work noted": "d", "status:needs_work origin:local": "", "status:needs_work,settled": "abcdefghij",
 		} {
 			for _, uncounted := range []bool{false, true} {
-				r := store.PageRequest{Sort: federation.OldestFirst, Limit: 2, Uncounted: uncounted}
+				r := querydb.PageRequest{Sort: federation.OldestFirst, Limit: 2, Uncounted: uncounted}
 				dbtest.Equal(t, text, q.pages(text, r, len(want)), want)
 			}
 			groups := dbtest.Must(q.GroupAlerts(ctx, q.selection(text), query.Origin, 0))(t)

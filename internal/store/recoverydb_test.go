@@ -6,6 +6,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
+	"github.com/auroramesh/auroramesh/internal/store/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,7 +24,7 @@ func holdEndsWhenAllLostChangesReturn(t *testing.T, f dbtest.Fixture) {
 	}
 	for _, number := range []int64{30, 20, 10} { // a later change does not hide a lost one
 		dbtest.Equal(t, "holds", len(dbtest.Must(s.Holds(ctx))(t)), 1)
-		r := store.Restriction{Number: number, Key: "gate/site-b/outbound", Body: []byte("{}")}
+		r := restrictiondb.Restriction{Number: number, Key: "gate/site-b/outbound", Body: []byte("{}")}
 		dbtest.Must(s.ImportRestriction(ctx, dbtest.Own.ID, r, dbtest.T0))(t)
 		dbtest.Equal(t, "ended", dbtest.Must(s.EndLostHold(ctx))(t), number == 10)
 	}
@@ -32,7 +36,7 @@ func queueWork(t *testing.T, s *store.Store, at time.Time, ids ...string) {
 	t.Helper()
 	dbtest.Must(s.SaveFunction(t.Context(), federation.OwnFunction{Name: "ticket", EverySeconds: 30}, at))(t)
 	for _, id := range ids {
-		dbtest.Must(s.AddCalls(t.Context(), []store.Call{{ID: id, Function: "ticket"}}, at))(t)
+		dbtest.Must(s.AddCalls(t.Context(), []functiondb.Call{{ID: id, Function: "ticket"}}, at))(t)
 		n := federation.Notification{Target: "pager", About: id, At: at, Body: []byte("{}")}
 		dbtest.Equal(t, "error", s.AddNotifications(t.Context(), []federation.Notification{n}), nil)
 	}
@@ -41,7 +45,7 @@ func queueWork(t *testing.T, s *store.Store, at time.Time, ids ...string) {
 // dueWork returns the number of notifications and of calls that are due. It leases the notifications.
 func dueWork(t *testing.T, s *store.Store, at time.Time) []int {
 	t.Helper()
-	m, _, err := s.NextNotifications(t.Context(), "pager", "m", at, store.NotificationLimits{Before: at, Lease: time.Minute})
+	m, _, err := s.NextNotifications(t.Context(), "pager", "m", at, notifydb.NotificationLimits{Before: at, Lease: time.Minute})
 	dbtest.Equal(t, "error", err, nil)
 	return []int{m.Count, len(dbtest.Must(s.DueCalls(t.Context(), "ticket", at, nil, 10))(t))}
 }
@@ -49,7 +53,7 @@ func dueWork(t *testing.T, s *store.Store, at time.Time) []int {
 func receiptsEndWaitingAndLaterWork(t *testing.T, f dbtest.Fixture) {
 	s, waiting, lost, retried := f.Migrated(t), dbtest.NewID(t), dbtest.NewID(t), dbtest.NewID(t)
 	queueWork(t, s, dbtest.T0, waiting)
-	dbtest.Equal(t, "error", s.RepeatCall(t.Context(), store.Call{ID: retried, Function: "ticket"}, dbtest.T0), nil)
+	dbtest.Equal(t, "error", s.RepeatCall(t.Context(), functiondb.Call{ID: retried, Function: "ticket"}, dbtest.T0), nil)
 	items := `"items":[{"id":"` + waiting + `"},{"id":"` + lost + `"},{"id":"` + retried + `","failed":true}]}`
 	dbtest.Equal(t, "error", s.ImportReceipts(t.Context(),
 		[][]byte{[]byte(`{"target":"pager",` + items), []byte("+OK"), []byte(`{"function":"ticket",` + items)}, dbtest.T0), nil)
@@ -64,10 +68,10 @@ func workFromClockThatWasAheadIsDue(t *testing.T, f dbtest.Fixture) {
 		worker, until := at.String(), at.Add(time.Minute)
 		dbtest.Equal(t, "due", dueWork(t, s, at), []int{1, 1})
 		dbtest.Equal(t, "function", dbtest.Must(s.ClaimFunction(ctx, "ticket", worker, at, until))(t), true)
-		claim := store.SourceClaim{Source: "ids", Worker: worker, Until: until}
+		claim := sourcedb.Claim{Source: "ids", Worker: worker, Until: until}
 		dbtest.Equal(t, "source", dbtest.Must(s.ClaimSource(ctx, claim, at))(t), true)
 	}
-	call := store.Call{ID: dbtest.NewID(t), Function: "ticket"}
+	call := functiondb.Call{ID: dbtest.NewID(t), Function: "ticket"}
 	dbtest.Equal(t, "schedule", dbtest.Must(s.AddScheduledCall(ctx, call, dbtest.T0))(t), true)
 	dbtest.Equal(t, "next", dbtest.Must(s.OwnFunction(ctx, "ticket"))(t).NextAt, dbtest.After(30*time.Second))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -20,13 +21,13 @@ func TestReturnedEntriesOnEveryDatabase(t *testing.T) {
 }
 
 // sentEntries returns the entries that site-b gets from a site.
-func sentEntries(t *testing.T, s *store.Store, at time.Time) store.EntriesPage {
+func sentEntries(t *testing.T, s *store.Store, at time.Time) logsync.EntriesPage {
 	t.Helper()
-	return dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", store.EntriesRequest{}, dbtest.EveryGate, at,
+	return dbtest.Must(s.EntriesFor(t.Context(), dbtest.Own.ID, "site-b", logsync.EntriesRequest{}, dbtest.EveryGate, at,
 		1<<20, func(*federation.Entry) {}))(t)
 }
 
-func storeEntries(t *testing.T, s *store.Store, own, peer federation.SiteID, page store.EntriesPage, at time.Time) {
+func storeEntries(t *testing.T, s *store.Store, own, peer federation.SiteID, page logsync.EntriesPage, at time.Time) {
 	t.Helper()
 	dbtest.Must(s.StoreEntries(t.Context(), own, peer, 0, page, at, func(federation.Entry, int64) error { return nil }))(t)
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -39,11 +42,11 @@ func noise(t *testing.T, r alertrule.Rule, s federation.Severity, address string
 
 func storeNoise(t *testing.T, s *store.Store, all ...federation.Alert) {
 	t.Helper()
-	var local []store.NewRecord
+	var local []intake.NewRecord
 	var received []federation.Alert
 	for _, a := range all {
 		if a.Origin == nil {
-			local = append(local, store.NewRecord{Record: federation.Record{Alert: a}})
+			local = append(local, intake.NewRecord{Record: federation.Record{Alert: a}})
 		} else {
 			received = append(received, a)
 		}
@@ -52,9 +55,9 @@ func storeNoise(t *testing.T, s *store.Store, all ...federation.Alert) {
 	must(s.ReceiveAlerts(t.Context(), received, nil))(t)
 }
 
-func watching(t *testing.T, text string) store.Selection {
+func watching(t *testing.T, text string) querydb.Selection {
 	t.Helper()
-	return store.Selection{
+	return querydb.Selection{
 		Query: must(query.Parse(text, dbtest.T0, ""))(t), Own: dbtest.Own.ID, Time: time.Minute,
 		Watched: []match.Question{match.Search(must(federation.ParseSearchTerm("2001:db8:bad::/48"))(t), false)},
 	}
@@ -62,7 +65,7 @@ func watching(t *testing.T, text string) store.Selection {
 
 func idsMatching(t *testing.T, s *store.Store, text string) (ids []string) {
 	t.Helper()
-	for _, a := range must(s.QueryAlerts(t.Context(), watching(t, text), store.PageRequest{Limit: 2000}))(t).Items {
+	for _, a := range must(s.QueryAlerts(t.Context(), watching(t, text), querydb.PageRequest{Limit: 2000}))(t).Items {
 		ids = append(ids, a.ID)
 	}
 	slices.Sort(ids)
@@ -100,8 +103,8 @@ func storeMixedQueue(t *testing.T, s *store.Store) {
 		switch n := random.IntN(12); n {
 		case 0, 2, 3:
 			for _, owner := range [][]string{0: {"ana"}, 2: {"Ana", "on-call"}, 3: {"none"}}[n] {
-				must(s.AppendEntry(t.Context(), dbtest.Own.ID, a.ID, dbtest.T0, func([]federation.Entry) (store.NewEntry, error) {
-					return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
+				must(s.AppendEntry(t.Context(), dbtest.Own.ID, a.ID, dbtest.T0, func([]federation.Entry) (logdb.NewEntry, error) {
+					return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
 				}))(t)
 			}
 		case 1:

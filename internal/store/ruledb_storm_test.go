@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/store/stormdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -89,7 +90,7 @@ func stormOfAddressHasOnlyAlertsOfItsTime(t *testing.T, f dbtest.Fixture) {
 	if ids := idsMatching(t, s, fold.Query); len(ids) != fold.Alerts || fold.Rules != 300 || fold.Rarest[0].Alerts != 3 {
 		t.Errorf("%s selects %d alerts of %d rules, the rarest first: %v", fold.Query, len(ids), fold.Rules, fold.Rarest)
 	}
-	must(s.UpdateAlerts(t.Context(), store.AlertChanges{
+	must(s.UpdateAlerts(t.Context(), intake.AlertChanges{
 		Own: dbtest.Own.ID, IDs: idsMatching(t, s, fold.Query), Patch: federation.AlertPatch{Status: federation.Resolved}, At: dbtest.T0,
 	}))(t)
 	scan(1, 2*time.Hour)

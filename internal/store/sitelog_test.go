@@ -102,8 +102,8 @@ func TestEntriesReachExactlyTheSitesThatMayHaveThem(t *testing.T) {
 				s, id := pick("site"), rapid.SampledFrom(slices.Sorted(maps.Keys(alerts))).Draw(rt, "alert")
 				only := rapid.IntRange(0, 4).Draw(rt, "this site only") == 0
 				e, err := s.Store.AppendEntry(t.Context(), s.ID, local(s, id), now,
-					func([]federation.Entry) (store.NewEntry, error) {
-						return store.NewEntry{
+					func([]federation.Entry) (logdb.NewEntry, error) {
+						return logdb.NewEntry{
 							Kind: federation.EntryNote, Body: federation.NoteBody{Text: "note " + strconv.Itoa(step)}, ThisSiteOnly: only,
 						}, nil
 					})
@@ -218,8 +218,8 @@ func TestRestoredSiteGetsBackItsNotes(t *testing.T) {
 	}
 	note := func(text string) federation.Entry {
 		return dbtest.Must(a.Store.AppendEntry(t.Context(), a.ID, alert.ID, dbtest.T0,
-			func([]federation.Entry) (store.NewEntry, error) {
-				return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: text}}, nil
+			func([]federation.Entry) (logdb.NewEntry, error) {
+				return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: text}}, nil
 			}))(t)
 	}
 	note("before the backup")

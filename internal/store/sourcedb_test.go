@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,14 +17,14 @@ func TestSources(t *testing.T) {
 func oneWorkerHasClaimUntilItEnds(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	claim := func(worker string, at time.Duration) bool {
-		c := store.SourceClaim{Source: "ids", Worker: worker, Until: dbtest.After(at + time.Minute), Problem: "of " + worker}
+		c := sourcedb.Claim{Source: "ids", Worker: worker, Until: dbtest.After(at + time.Minute), Problem: "of " + worker}
 		return dbtest.Must(s.ClaimSource(t.Context(), c, dbtest.After(at)))(t)
 	}
 	got := []bool{claim("a", 0), claim("b", time.Second), claim("a", 30*time.Second), claim("b", 70*time.Second),
 		claim("b", 90*time.Second), claim("a", 91*time.Second)}
 	dbtest.Equal(t, "claims", got, []bool{true, false, true, false, true, false})
 	dbtest.Equal(t, "sources", dbtest.Must(s.Sources(t.Context()))(t),
-		[]store.Source{{Name: "ids", CreatedAt: dbtest.T0, ClaimedUntil: dbtest.After(150 * time.Second), Problem: "of b"}})
+		[]sourcedb.Source{{Name: "ids", CreatedAt: dbtest.T0, ClaimedUntil: dbtest.After(150 * time.Second), Problem: "of b"}})
 }
 
 func concurrentReportsAddUp(t *testing.T, f dbtest.Fixture) {
@@ -38,7 +38,7 @@ func concurrentReportsAddUp(t *testing.T, f dbtest.Fixture) {
 		return true, replicas[i].ReportSource(t.Context(), r, cursor, dbtest.T0)
 	})
 	last := dbtest.After(3 * time.Second)
-	dbtest.Equal(t, "sources", dbtest.Must(replicas[0].Sources(t.Context()))(t), []store.Source{{
+	dbtest.Equal(t, "sources", dbtest.Must(replicas[0].Sources(t.Context()))(t), []sourcedb.Source{{
 		Name: "ids", CreatedAt: dbtest.T0, Cursor: "line 7",
 		Activity: federation.SourceActivity{New: 4, LastRecordAt: last, LastError: "error 3", LastErrorAt: last},
 	}})

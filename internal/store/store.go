@@ -14,115 +14,11 @@
 //
 // # Parts
 //
-// A [Store] has all methods of the parts below. Code that needs only some parts should hold only these. To read the
-// documentation of a method or the fields of a type, name its internal package:
+// A [Store] has the methods of all parts. Each part is the type Tables of a package below this one, which also has the
+// types of their parameters. Code that needs only some parts holds only these. To list the methods of a part, run for
+// example:
 //
-//	go doc meshdb.Tables.Sites
-//	go doc outboxdb.Outgoing
-//
-// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Readable, Ready,
-// ServerConnections, Stats, SupportsConcurrentWrites.
-//
-// [RecoveryTables] is [recoverydb.Tables], for the state of recoveries and of the clock: ChangeRecoveryState,
-// OnNewServer, RecoveryState.
-//
-// [RestrictionTables] is [restrictiondb.Tables], for the copies of restrictions, holds and the tokens of peers:
-// CheckToken, EndLostHold, ForgetCopies, HasRestriction, Holds, KeepToken, LastCopy, NewestRestriction, Restrictions,
-// SetHold, TokenRestrictions, Uncopied.
-//
-// [AccessTables] is [accessdb.Tables], for people, API keys, sessions and the audit log: AccountOfLink, Accounts,
-// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, ChangeCredentials, CheckKeySuspension, CheckRecentSignIn,
-// CloseSession, Colleagues, CountAttempt, CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit,
-// IssuerSession, Key, Keys, OpenIssuerSession, OpenPersonSession, OpenSession, PersonSession, RemovePerson,
-// ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, UseOwnerLink, VerifyAudit.
-//
-// [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
-// OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.
-//
-// [MeshTables] is [meshdb.Tables], for sites, links, pinned keys, routes and the roster: ChangeRosterState,
-// DeleteHistory, DeleteUnconfirmed, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory,
-// LinkMinutes, Links, LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, Rebuilds, RecordEchoes, RecordGossips,
-// RecordKeyRejection, RecordOwnHeartbeat, RecordPastProblem, RecordPaths, RecordProblems, RecordViolations,
-// ReplaceRoster, RetiredSites, RevokedSites, RosterState, Routes, SaveSentViews, SetAgents, SetConnectionError,
-// SetForwarding, SetHub, SignedRoster, Sites, SkipHeartbeats, StartRelaying, StopRelaying, Topology, TrustedKey,
-// TrustedKeys, TrustedKeysOf, UnconfirmedKeys, UnpinKey, Violations.
-//
-// [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, AdvanceTotals,
-// Alert, AlertAssets, AlertByOrigin, AlertsByOrigin, AlertsOf, AlertsOfFindings, CountAlertsOf, DeleteFindings,
-// FindStored, IDsWithSource, LocalVersions, MarkExcluded, Occurrences, UnmarkExcluded.
-//
-// [FunctionTables] is [functiondb.Tables], for own functions, their calls, results and releases: AddCalls, AddResults,
-// AddScheduledCall, ChangeFollower, ClaimFunction, DeleteCalls, DueCalls, ExpireCalls, Follower, FunctionCall,
-// FunctionStatuses, IsCurrent, OwnFunction, OwnFunctions, PublishReleases, ReceivedReleases, ReleaseLines,
-// RemoveFunction, RepeatCall, ResultsOf, SaveFunction, SetReleaseProblem.
-//
-// [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
-// ExportAlerts, FindAlerts, FindForPeer, FindMatches, KnownSensors, ListAlerts, ListsOf, OnlyInRestrictedAlerts,
-// OpenAlerts, PageAlerts, PageWork.
-//
-// [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog,
-// AppendEntries, AppendEntry, ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout,
-// FileBytes, FileChunk, FileSize, FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded,
-// HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, ReadLogsAgain,
-// RecordLogPositions, RetryRejectedErasures, StoreFilePart, UnreadLogs, WithoutErasedAlerts.
-//
-// [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
-// BacklogDrops, ChangedCopies, ConfirmReconciliations, CopiesByHash, CountExcluded, CountPeerRejections, CountReceived,
-// CountRejectedByPeers, CountShareable, CountSharedBetween, CountUnacknowledged, DeletePeerRejections,
-// DeleteRejectedAlerts, DeliveryGaps, DeliveryWatches, Drills, EachOpenShared, EachReceived, EachShared,
-// ExcludedCopies, ForgetResends, LastCatchUp,
-// LastReconciliation, LocalStates, NewestShared, OldChanges, OpenCopies, PeerRejections, ReceivedVersions,
-// Reconciliations, RecordCatchUp, RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections,
-// RecordReconciliation, RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts,
-// SettleDeleted.
-//
-// [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: Absent, AsReader,
-// AudienceStatement, CompareGates, EachSigned, LimitSigned, Presence,
-// ReceiveStatements, SignedMessages, StateAudiences, StatementSince, WidenedAt.
-//
-// [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
-// DeleteNotifications, FinishAttempt, FinishMessage, HasPendingNotifications, KnownProblems, LastRecordOf,
-// LastRecordUpTo, NextNotifications, NotificationTargets, QueueNotifications, ReportProblem, ReportedLinks,
-// ReportedProblems, SetKnownProblem, SetReportedLink.
-//
-// [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
-// DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
-//
-// [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases,
-// DecideClosures, DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing,
-// VoidEntries, WriteCase.
-//
-// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: FoldAlerts, GroupRows, NameRules,
-// RecordStorms, Storms, TallyRules, WorkOn.
-//
-// [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
-// IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
-//
-// [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
-// CompareNewAlerts, DeleteEndedIndicators, DueIndicators, EndPeerIndicators, ImportIndicators, Indicators,
-// IndicatorsInAlerts, ListedIndicators, MatchedIndicators, PreviewImport, PreviewRemoval, RemoveFromList,
-// RenewArrivals, SearchIndicatorsAgain, StoreSightings, WithStoredLabels, WithdrawIndicators.
-//
-// [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MatchesCritical,
-// MuteRules, PreviewMuteRule.
-//
-// [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy,
-// CheckPolicyHold, DeleteGate, DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy,
-// PeerGates, Policy, PublishPolicy, PublishPolicyBody, Publisher, ResumeSharing, SetGate, SetPolicyProblem, TryPolicy,
-// TryPolicyFor, UpdateGate.
-//
-// [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult,
-// HasPendingVersions, RaiseAlert, RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts,
-// ShareDueAlerts, UpdateAlert, UpdateAlerts.
-//
-// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, CoveredBy,
-// DeleteStrayEntries, DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, Needs, OfferEntries,
-// RestoreStatuses, StoreEntries, StorePage.
-//
-// [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
-// AcceptRebuilt, AwaitRebuilt, ChangePerson, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts,
-// DeleteMutedAlerts, Erase, EraseDue, Erasure, FinishErasure, ForgetSite, ImportReceipts, ImportRestriction,
-// MigrateReporting, RetireSite, ShiftReport, StartRestrictions, TakeBackCopies.
+//	go doc meshdb.Tables
 package store
 
 import (
@@ -154,8 +50,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 )
 
-// Store is the database of one site. It is safe for concurrent use, and so are its parts. The package comment says
-// where its methods are documented.
+// Store is the database of one site. It is safe for concurrent use, and so are its parts.
 type Store struct {
 	Database
 	RecoveryTables
@@ -182,95 +77,58 @@ type Store struct {
 	UpkeepTables
 }
 
-// Database is the part of a [Store] for the database as a whole. For its methods, run go doc sqldb.Database.
-type Database = sqldb.Database
-
-// RecoveryTables is the part of a [Store] for the state of recoveries and of the clock. For its methods, run go doc
-// recoverydb.Tables.
-type RecoveryTables = recoverydb.Tables
-
-// RestrictionTables is the part of a [Store] for the copies of restrictions, holds and the tokens of peers. For its
-// methods, run go doc restrictiondb.Tables.
-type RestrictionTables = restrictiondb.Tables
-
-// AccessTables is the part of a [Store] for API keys, sessions and the audit log. For its methods, run go doc
-// accessdb.Tables.
-type AccessTables = accessdb.Tables
-
-// OutboxTables is the part of a [Store] for messages to publish, and where alerts were published. For its methods, run
-// go doc outboxdb.Tables.
-type OutboxTables = outboxdb.Tables
-
-// MeshTables is the part of a [Store] for sites, links, pinned keys and routes. For its methods, run go doc
-// meshdb.Tables.
-type MeshTables = meshdb.Tables
-
-// AlertTables is the part of a [Store] for single alerts with their records and assets. For its methods, run go doc
-// alertdb.Tables.
-type AlertTables = alertdb.Tables
-
-// FunctionTables is the part of a [Store] for own functions, their calls and their results. For its methods, run go doc
-// functiondb.Tables.
-type FunctionTables = functiondb.Tables
-
-// ListTables is the part of a [Store] for lists, searches and counts of alerts. For its methods, run go doc
-// listdb.Tables.
-type ListTables = listdb.Tables
-
-// LogTables is the part of a [Store] for timelines, evidence files and positions in the site log. For its methods, run
-// go doc logdb.Tables.
-type LogTables = logdb.Tables
-
-// DeliveryTables is the part of a [Store] for rejections, reconciliations, stalled deliveries and drills. For its
-// methods, run go doc deliverydb.Tables.
-type DeliveryTables = deliverydb.Tables
-
-// AudienceTables is the part of a [Store] for the work without the origin of an alert. For its methods, run go doc
-// audiencedb.Tables.
-type AudienceTables = audiencedb.Tables
-
-// NotifyTables is the part of a [Store] for notifications and their targets. For its methods, run go doc
-// notifydb.Tables.
-type NotifyTables = notifydb.Tables
-
-// SourceTables is the part of a [Store] for sources of records and their rejected records. For its methods, run go doc
-// sourcedb.Tables.
-type SourceTables = sourcedb.Tables
-
-// CaseTables is the part of a [Store] for cases. For its methods, run go doc casedb.Tables.
-type CaseTables = casedb.Tables
-
-// IndicatorTables is the part of a [Store] for indicators and sightings. For its methods, run go doc
-// indicatordb.Tables.
-type IndicatorTables = indicatordb.Tables
-
-// QueryTables is the part of a [Store] for queries and related alerts. For its methods, run go doc querydb.Tables.
-type QueryTables = querydb.Tables
-
-// RuleTables is the part of a [Store] for the rules that raise alerts. For its methods, run go doc ruledb.Tables.
-type RuleTables = ruledb.Tables
-
-// MuteTables is the part of a [Store] for mute rules. For its methods, run go doc mutedb.Tables.
-type MuteTables = mutedb.Tables
-
-// PolicyTables is the part of a [Store] for the policy in force and the gates of the peers. For its methods, run go doc
-// policydb.Tables.
-type PolicyTables = policydb.Tables
-
-// IntakeTables is the part of a [Store] for raising, changing, receiving and recovering alerts. For its methods, run go
-// doc intake.Tables.
-type IntakeTables = intake.Tables
-
-// LogSyncTables is the part of a [Store] for the exchange of the site log with peers. For its methods, run go doc
-// logsync.Tables.
-type LogSyncTables = logsync.Tables
-
-// UpkeepTables is the part of a [Store] for deleting sites and old alerts, and for the shift report. For its methods,
-// run go doc upkeep.Tables.
-type UpkeepTables = upkeep.Tables
+// The parts of a [Store] need names of their own, so that a struct can embed several.
+type (
+	// Database is for the database as a whole.
+	Database = sqldb.Database
+	// RecoveryTables is for the state of recoveries and of the clock.
+	RecoveryTables = recoverydb.Tables
+	// RestrictionTables is for the copies of restrictions, holds and the tokens of peers.
+	RestrictionTables = restrictiondb.Tables
+	// AccessTables is for API keys, sessions and the audit log.
+	AccessTables = accessdb.Tables
+	// OutboxTables is for messages to publish, and where alerts were published.
+	OutboxTables = outboxdb.Tables
+	// MeshTables is for sites, links, pinned keys and routes.
+	MeshTables = meshdb.Tables
+	// AlertTables is for single alerts with their records and assets.
+	AlertTables = alertdb.Tables
+	// FunctionTables is for own functions, their calls and their results.
+	FunctionTables = functiondb.Tables
+	// ListTables is for lists, searches and counts of alerts.
+	ListTables = listdb.Tables
+	// LogTables is for timelines, evidence files and positions in the site log.
+	LogTables = logdb.Tables
+	// DeliveryTables is for rejections, reconciliations, stalled deliveries and drills.
+	DeliveryTables = deliverydb.Tables
+	// AudienceTables is for the work without the origin of an alert.
+	AudienceTables = audiencedb.Tables
+	// NotifyTables is for notifications and their targets.
+	NotifyTables = notifydb.Tables
+	// SourceTables is for sources of records and their rejected records.
+	SourceTables = sourcedb.Tables
+	// CaseTables is for cases.
+	CaseTables = casedb.Tables
+	// IndicatorTables is for indicators and sightings.
+	IndicatorTables = indicatordb.Tables
+	// QueryTables is for queries and related alerts.
+	QueryTables = querydb.Tables
+	// RuleTables is for the rules that raise alerts.
+	RuleTables = ruledb.Tables
+	// MuteTables is for mute rules.
+	MuteTables = mutedb.Tables
+	// PolicyTables is for the policy in force and the gates of the peers.
+	PolicyTables = policydb.Tables
+	// IntakeTables is for raising, changing, receiving and recovering alerts.
+	IntakeTables = intake.Tables
+	// LogSyncTables is for the exchange of the site log with peers.
+	LogSyncTables = logsync.Tables
+	// UpkeepTables is for deleting sites and old alerts, and for the shift report.
+	UpkeepTables = upkeep.Tables
+)
 
 // DefaultLimits are the limits that [Open] uses.
-var DefaultLimits = Limits{
+var DefaultLimits = sqldb.Limits{
 	MaxOpen: 10, MaxIdle: 5, MaxLifetime: 30 * time.Minute, MaxIdleTime: 5 * time.Minute,
 	Statement: 30 * time.Second, Lock: 10 * time.Second,
 }
@@ -283,7 +141,7 @@ func Open(ctx context.Context, dsn string) (*Store, error) {
 }
 
 // OpenWithin is like [Open], but uses the given limits instead of [DefaultLimits].
-func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) {
+func OpenWithin(ctx context.Context, dsn string, limits sqldb.Limits) (*Store, error) {
 	db, err := sqldb.Open(ctx, dsn, limits)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 )
 
 func TestStoreOnEveryDatabase(t *testing.T) {
@@ -17,7 +18,7 @@ func dataSurvivesRestart(t *testing.T, f dbtest.Fixture) {
 	first := dbtest.Must(store.Open(t.Context(), f.DSN))(t)
 	dbtest.Must(first.Migrate(t.Context()))(t)
 	a := dbtest.AlertOf(t, "stored", dbtest.T0)
-	out := []store.Outgoing{{Subject: "s", MsgID: "m", Priority: 3, AlertID: a.ID, Payload: []byte{0, 1, 255}}}
+	out := []outboxdb.Outgoing{{Subject: "s", MsgID: "m", Priority: 3, AlertID: a.ID, Payload: []byte{0, 1, 255}}}
 	if _, _, err := first.RaiseAlert(t.Context(), a, out); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +32,7 @@ func dataSurvivesRestart(t *testing.T, f dbtest.Fixture) {
 		t.Fatal(err)
 	}
 	dbtest.Equal(t, "alert", dbtest.Must(s.Alert(t.Context(), a.ID))(t), a)
-	dbtest.Equal(t, "outbox", dbtest.Must(s.Outbox(t.Context(), 10))(t), []store.Queued{
+	dbtest.Equal(t, "outbox", dbtest.Must(s.Outbox(t.Context(), 10))(t), []outboxdb.Queued{
 		{ID: 1, Outgoing: out[0], QueuedAt: dbtest.T0},
 	})
 	if sites, err := s.Sites(t.Context(), dbtest.Own.ID); err != nil || len(sites) != 1 ||

@@ -14,7 +14,9 @@ import (
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -132,8 +134,8 @@ func (m *agingMesh) note() {
 	s, id := oneOf(m, m.sites[0], m.peer()), oneOf(m, m.alerts...)
 	if _, ok := m.alertAt(s, id); ok {
 		m.t.Log(m.now, s.ID, "writes about", id)
-		dbtest.Must(s.Store.AppendEntry(m.t.Context(), s.ID, id, m.now, func([]federation.Entry) (store.NewEntry, error) {
-			return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "seen"}}, nil
+		dbtest.Must(s.Store.AppendEntry(m.t.Context(), s.ID, id, m.now, func([]federation.Entry) (logdb.NewEntry, error) {
+			return logdb.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "seen"}}, nil
 		}))(m.t)
 	}
 }
@@ -185,8 +187,8 @@ func (m *agingMesh) meet() {
 			if a.UpdatedAt.Before(m.joined[peer.ID]) || a.IsClosed() {
 				continue
 			}
-			if dbtest.Must(origin.Store.Resend(ctx, peer.ID, []string{id}, m.now, func(federation.Alert) (store.Outgoing, bool, error) {
-				return store.Outgoing{AlertID: id, Version: a.Version, Payload: []byte("{}")}, true, nil
+			if dbtest.Must(origin.Store.Resend(ctx, peer.ID, []string{id}, m.now, func(federation.Alert) (outboxdb.Outgoing, bool, error) {
+				return outboxdb.Outgoing{AlertID: id, Version: a.Version, Payload: []byte("{}")}, true, nil
 			}))(m.t) == 0 {
 				continue
 			}

@@ -11,6 +11,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -36,7 +40,7 @@ func sendNext(t *testing.T, s *store.Store, most int, pause time.Duration) strin
 	t.Helper()
 	now := dbtest.After(time.Second)
 	m, _, err := s.NextNotifications(t.Context(), "chat", dbtest.NewID(t), now,
-		store.NotificationLimits{Before: now, Most: most, First: 4, Urgent: federation.Critical.Rank()})
+		notifydb.NotificationLimits{Before: now, Most: most, First: 4, Urgent: federation.Critical.Rank()})
 	if must(0, err)(t); m.ID == "" {
 		return "none"
 	}
@@ -87,13 +91,13 @@ func callsOfRareRuleGoFirst(t *testing.T, f dbtest.Fixture) {
 		if id == "low" {
 			severity = federation.Low
 		}
-		c := store.Call{ID: id, Function: "f", Event: federation.FunctionEvent{Type: federation.EventLink}}
+		c := functiondb.Call{ID: id, Function: "f", Event: federation.FunctionEvent{Type: federation.EventLink}}
 		if id != "link" {
 			a := noise(t, alertrule.Rule{Origin: "site-b", Sensor: "ids", Title: id[:3]}, severity, "192.0.2.1", at)
 			storeNoise(t, s, a)
 			c.AlertID, c.Event.Type = a.ID, federation.EventAlertCreated
 		}
-		must(s.AddCalls(t.Context(), []store.Call{c}, at))(t)
+		must(s.AddCalls(t.Context(), []functiondb.Call{c}, at))(t)
 	}
 	var order []string
 	for _, c := range must(s.DueCalls(t.Context(), "f", dbtest.After(time.Minute), nil, 10))(t) {
@@ -104,9 +108,9 @@ func callsOfRareRuleGoFirst(t *testing.T, f dbtest.Fixture) {
 
 func eventOfCriticalAlertPassesFullOutbox(t *testing.T, f dbtest.Fixture) {
 	s, a := f.Migrated(t), dbtest.Received(t, "1")
-	must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func([]store.ReceivedAlert) []store.Outgoing {
-		storm := slices.Repeat([]store.Outgoing{{MsgID: "storm", Priority: federation.Critical.Rank()}}, 10)
-		return append(storm, store.StoredMessages(dbtest.Own.ID, dbtest.T0, []federation.Alert{a})...)
+	must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func([]intake.ReceivedAlert) []outboxdb.Outgoing {
+		storm := slices.Repeat([]outboxdb.Outgoing{{MsgID: "storm", Priority: federation.Critical.Rank()}}, 10)
+		return append(storm, outboxdb.StoredMessages(dbtest.Own.ID, dbtest.T0, []federation.Alert{a})...)
 	}))(t)
 	if next := must(s.Outbox(t.Context(), 3))(t); !strings.Contains(next[2].MsgID, a.ID) {
 		t.Errorf("the next messages are %+v", next)

@@ -10,6 +10,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -34,7 +39,7 @@ func TestErasureOnEveryDatabase(t *testing.T) {
 func receive(t *testing.T, s *store.Store, e federation.Entry) {
 	t.Helper()
 	dbtest.Must(s.StoreEntries(t.Context(), dbtest.Own.ID, e.Site, 0,
-		store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, dbtest.T0,
+		logsync.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, dbtest.T0,
 		func(e federation.Entry, _ int64) error { return e.Validate() }))(t)
 }
 
@@ -95,7 +100,7 @@ func contentThatArrivesAfterItsErasureIsErased(t *testing.T, f dbtest.Fixture) {
 
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, nil))(t)
 	dbtest.Must(s.StoreEntries(t.Context(), dbtest.Own.ID, "site-b", 1,
-		store.EntriesPage{Entries: []federation.Entry{note}, Upto: 2}, dbtest.T0,
+		logsync.EntriesPage{Entries: []federation.Entry{note}, Upto: 2}, dbtest.T0,
 		func(federation.Entry, int64) error { return nil }))(t)
 	dbtest.Equal(t, "raw log on arrival", dbtest.Must(s.Alert(t.Context(), a.ID))(t).RawLog, "")
 	applyDue(t, s, dbtest.After(time.Minute))
@@ -109,14 +114,14 @@ func primaryForwardsAlertUnlessOriginHasErasedIt(t *testing.T, f dbtest.Fixture)
 	receive(t, s, erasureBy(t, "site-b", federation.AboutOf("", byOrigin), federation.ErasureBody{Target: federation.EraseAlert}))
 	applyDue(t, s, dbtest.T0)
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{onlyHere}, nil))(t)
-	order := store.NewErasure{Target: federation.EraseAlert, ID: onlyHere.ID, Reason: "test", ThisSiteOnly: true}
+	order := upkeep.NewErasure{Target: federation.EraseAlert, ID: onlyHere.ID, Reason: "test", ThisSiteOnly: true}
 	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, order, dbtest.T0))(t)
 	for want, a := range []federation.Alert{byOrigin, onlyHere} {
 		dbtest.ClearOutbox(t, s)
 		a.Version++
 		payload := dbtest.Must(federation.Marshal(federation.Returned(a)))(t)
-		dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func([]store.ReceivedAlert) []store.Outgoing {
-			return []store.Outgoing{{Subject: "s", MsgID: a.ID, Payload: payload, Proof: &federation.Proof{Site: "site-b"}}}
+		dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, func([]intake.ReceivedAlert) []outboxdb.Outgoing {
+			return []outboxdb.Outgoing{{Subject: "s", MsgID: a.ID, Payload: payload, Proof: &federation.Proof{Site: "site-b"}}}
 		}))(t)
 		dbtest.Equal(t, "title", dbtest.Must(s.Alert(t.Context(), a.ID))(t).Title, "Erased alert")
 		dbtest.Equal(t, "forwarded messages", len(dbtest.Must(s.Outbox(t.Context(), 10))(t)), want)
@@ -128,12 +133,12 @@ func erasedAlertDoesNotReturnFromLogOrPeer(t *testing.T, f dbtest.Fixture) {
 	raise := func(observed, at time.Time) (federation.Record, federation.Outcome) {
 		n := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", ObservedAt: &observed}
 		r := dbtest.Must(n.Record(dbtest.NewID(t), at))(t)
-		stored := dbtest.Must(s.RaiseAlerts(t.Context(), "", dbtest.EveryGate, []store.NewRecord{{Record: r}}))(t)
+		stored := dbtest.Must(s.RaiseAlerts(t.Context(), "", dbtest.EveryGate, []intake.NewRecord{{Record: r}}))(t)
 		return r, stored.Records[0].Outcome
 	}
 	first, _ := raise(dbtest.T0, dbtest.T0)
 	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID,
-		store.NewErasure{Target: federation.EraseAlert, ID: first.Alert.ID, Reason: "r"}, dbtest.After(time.Hour)))(t)
+		upkeep.NewErasure{Target: federation.EraseAlert, ID: first.Alert.ID, Reason: "r"}, dbtest.After(time.Hour)))(t)
 	_, err := s.AppendEntry(t.Context(), dbtest.Own.ID, first.Alert.ID, late, nil)
 	dbtest.IsFault(t, err, fault.Conflict, "erased")
 	dbtest.Must(s.DeleteFindings(t.Context(), late, 10))(t)
@@ -148,15 +153,15 @@ func erasedAlertDoesNotReturnFromLogOrPeer(t *testing.T, f dbtest.Fixture) {
 }
 
 // readSecret stores the same record of a sensor log each time.
-func readSecret(t *testing.T, s *store.Store, at time.Time) store.StoredRecord {
+func readSecret(t *testing.T, s *store.Store, at time.Time) intake.StoredRecord {
 	t.Helper()
 	n := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", ObservedAt: &dbtest.T0}
-	return dbtest.Raise(t, s, store.NewRecord{Record: dbtest.Must(n.Record(dbtest.NewID(t), at))(t)}).Records[0]
+	return dbtest.Raise(t, s, intake.NewRecord{Record: dbtest.Must(n.Record(dbtest.NewID(t), at))(t)}).Records[0]
 }
 
 func eraseAlert(t *testing.T, s *store.Store, id string, at time.Time) {
 	t.Helper()
-	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "r"}, at))(t)
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, upkeep.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "r"}, at))(t)
 }
 
 func erasedAlertDoesNotReturnFromLogWhenMuteRulesChange(t *testing.T, f dbtest.Fixture) {
@@ -188,12 +193,12 @@ func waitingNotificationsOfErasedAlertAreDropped(t *testing.T, f dbtest.Fixture)
 		t.Fatal(err)
 	}
 	next := func() string {
-		m, _, err := s.NextNotifications(t.Context(), "chat", "m", dbtest.T0, store.NotificationLimits{Before: dbtest.T0, First: 5})
+		m, _, err := s.NextNotifications(t.Context(), "chat", "m", dbtest.T0, notifydb.NotificationLimits{Before: dbtest.T0, First: 5})
 		return dbtest.Must(m.ID, err)(t)
 	}
 	dbtest.Equal(t, "message before", next(), "m") // its target does not answer
 	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID,
-		store.NewErasure{Target: federation.EraseAlert, ID: a.ID, Reason: "r"}, dbtest.T0))(t)
+		upkeep.NewErasure{Target: federation.EraseAlert, ID: a.ID, Reason: "r"}, dbtest.T0))(t)
 	dbtest.Equal(t, "message after", next(), "")
 }
 
@@ -208,7 +213,7 @@ func erasedRawLogLeavesNoNoteOfFunction(t *testing.T, f dbtest.Fixture) {
 		})
 	}
 	quote("site-b")
-	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseRawLog, ID: a.ID}, dbtest.T0))(t)
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, upkeep.NewErasure{Target: federation.EraseRawLog, ID: a.ID}, dbtest.T0))(t)
 	quote("site-c") // it was on its way
 	applyDue(t, s, dbtest.T0)
 	isErased := map[federation.SiteID]bool{}
@@ -251,7 +256,7 @@ func eraseInFiles(t *testing.T, setUp string, want federation.ErasureRemains) {
 			return strings.Contains(string(dbtest.Must(os.ReadFile(file))(t)), "hunter2")
 		})
 	}
-	e := dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: a.ID}, dbtest.T0))(t)
+	e := dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, upkeep.NewErasure{Target: federation.EraseAlert, ID: a.ID}, dbtest.T0))(t)
 	dbtest.Equal(t, "in the files before the confirmation", isInFiles(), true)
 	applyDue(t, s, dbtest.T0)
 	dbtest.Equal(t, "in the files", isInFiles(), false)

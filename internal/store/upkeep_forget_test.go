@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/stix"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -58,7 +58,7 @@ func forgettingSiteEndsItsIndicatorsUntilItReturns(t *testing.T, f dbtest.Fixtur
 	dbtest.Must(lost.WithdrawIndicators(ctx, peer, all[count:], dbtest.T0))(t)
 	dbtest.AddIndicators(t, s, dbtest.T0, dbtest.WatchedFor("203.0.113.7", ""))
 	read := func(at time.Time) {
-		page := dbtest.Must(lost.EntriesFor(ctx, peer, own, store.EntriesRequest{}, dbtest.EveryGate, at, 1<<20,
+		page := dbtest.Must(lost.EntriesFor(ctx, peer, own, logsync.EntriesRequest{}, dbtest.EveryGate, at, 1<<20,
 			func(*federation.Entry) {}))(t)
 		dbtest.Must(s.StoreEntries(ctx, own, peer, 0, page, at, func(federation.Entry, int64) error { return nil }))(t)
 	}

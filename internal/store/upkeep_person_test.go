@@ -5,7 +5,10 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -23,8 +26,8 @@ func ownedAlert(t *testing.T, s *store.Store, title, owner string, status federa
 	if _, _, err := s.RaiseAlert(t.Context(), a, nil); err != nil {
 		t.Fatal(err)
 	}
-	return dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, a.ID, dbtest.T0, func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
+	return dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, a.ID, dbtest.T0, func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner}}, nil
 	}))(t)
 }
 
@@ -48,9 +51,9 @@ func removalFreesOnlyOpenWorkOfPerson(t *testing.T, f dbtest.Fixture) {
 		ownedAlert(t, s, "longer name", "analyst 2", federation.New).About:                        1,
 	}
 	id := dbtest.OpenCase(t, s, dbtest.OpenedAs("Intrusion", federation.High),
-		store.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Assignee: new("analyst")}})
-	a := dbtest.Must(s.ChangePerson(ctx, dbtest.Own.ID, store.RoleChange{Name: "analyst", Remove: true}, dbtest.T0))(t)
-	dbtest.Equal(t, "freed", *a.Released, store.Release{Alerts: 2, Cases: 1})
+		logdb.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Assignee: new("analyst")}})
+	a := dbtest.Must(s.ChangePerson(ctx, dbtest.Own.ID, accessdb.RoleChange{Name: "analyst", Remove: true}, dbtest.T0))(t)
+	dbtest.Equal(t, "freed", *a.Released, access.Release{Alerts: 2, Cases: 1})
 	dbtest.Equal(t, "assignee", dbtest.Must(s.Case(ctx, id))(t).Assignee, "")
 	for about, want := range left {
 		dbtest.Equal(t, "owners", len(federation.Owners(dbtest.Must(s.EntriesAbout(ctx, about))(t))), want)
@@ -81,7 +84,7 @@ func repeatedRemovalFreesWork(t *testing.T, f dbtest.Fixture) {
 	s, ctx := f.Migrated(t), t.Context()
 	aLink(t, s, "analyst")
 	about := ownedAlert(t, s, "open", "analyst", federation.New).About
-	r := store.Restriction{Number: dbtest.Days(1).UnixMicro(), Key: "person/" + dbtest.Must(s.Accounts(ctx))(t).Items[0].ID}
+	r := restrictiondb.Restriction{Number: dbtest.Days(1).UnixMicro(), Key: "person/" + dbtest.Must(s.Accounts(ctx))(t).Items[0].ID}
 	for i, state := range []string{`{"role":"analyst","generation":"reset"}`, `{}`} {
 		r.Number, r.Body = r.Number+1, []byte(state)
 		dbtest.Must(s.ImportRestriction(ctx, dbtest.Own.ID, r, dbtest.T0))(t)
@@ -106,7 +109,7 @@ func removalFreesAlertThatIsOpenAtOrigin(t *testing.T, f dbtest.Fixture) {
 	aLink(t, s, "analyst")
 	closure := closeAlertOfPeer(t, s, access.Local())
 	storeLog(t, s, []federation.Entry{entryOfPeer(t, closure, federation.EntryOwner, `{"owner":"analyst@`+string(dbtest.Own.ID)+`"}`)})
-	a := dbtest.Must(s.ChangePerson(t.Context(), dbtest.Own.ID, store.RoleChange{Name: "analyst", Remove: true}, dbtest.T0))(t)
+	a := dbtest.Must(s.ChangePerson(t.Context(), dbtest.Own.ID, accessdb.RoleChange{Name: "analyst", Remove: true}, dbtest.T0))(t)
 	dbtest.Equal(t, "freed", a.Released.Alerts, 1)
 }
 

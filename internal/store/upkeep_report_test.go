@@ -8,6 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -29,8 +30,8 @@ func reportSummarisesShift(t *testing.T, f dbtest.Fixture) {
 		}
 	}
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{dbtest.Received(t, "1")}, nil))(t)
-	owner := func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
+	owner := func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ada"}}, nil
 	}
 	dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, "owned", minute(14), owner))(t)
 	dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, "later", minute(65), owner))(t)
@@ -112,9 +113,9 @@ func reportFoldsStormAndAddsUp(t *testing.T, f dbtest.Fixture) {
 	resolve("known", now, muted[0])
 	resolve("in the next shift", dbtest.After(time.Hour), muted[1])
 	for _, a := range storm[8:14] {
-		must(s.AppendEntry(ctx, dbtest.Own.ID, a.ID, now, func([]federation.Entry) (store.NewEntry, error) {
+		must(s.AppendEntry(ctx, dbtest.Own.ID, a.ID, now, func([]federation.Entry) (logdb.NewEntry, error) {
 			body := federation.OwnerBody{Owner: "analyst", Replaces: []string{dbtest.NewID(t)}}
-			return store.NewEntry{Kind: federation.EntryOwner, Body: body}, nil
+			return logdb.NewEntry{Kind: federation.EntryOwner, Body: body}, nil
 		}))(t)
 	}
 	texts := func(rows []federation.ReportRow) (all []string) {

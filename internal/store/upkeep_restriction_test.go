@@ -6,6 +6,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -31,16 +34,16 @@ func restore(t *testing.T, f dbtest.Fixture, lost *store.Store, at time.Time) *s
 
 func revocationSurvivesRestore(t *testing.T, f dbtest.Fixture) {
 	lost := f.Migrated(t)
-	replace := func(old string, r store.Roster) int {
+	replace := func(old string, r meshdb.Roster) int {
 		if err := lost.ReplaceRoster(t.Context(), old, r, dbtest.T0); err != nil {
 			t.Fatal(err)
 		}
 		return len(dbtest.Must(lost.Uncopied(t.Context(), 100))(t))
 	}
-	dbtest.Equal(t, "restrictions after a new standby", replace("", store.Roster{ID: "1", Standby: "site-c"}), 0)
-	revoking := store.Roster{ID: "2", Number: 2, Standby: "site-c", Revoked: []federation.SiteID{"site-b"}}
+	dbtest.Equal(t, "restrictions after a new standby", replace("", meshdb.Roster{ID: "1", Standby: "site-c"}), 0)
+	revoking := meshdb.Roster{ID: "2", Number: 2, Standby: "site-c", Revoked: []federation.SiteID{"site-b"}}
 	dbtest.Equal(t, "restrictions after a revocation", replace("1", revoking), 1)
-	dbtest.Equal(t, "restrictions after a late replica", replace("1", store.Roster{ID: "3"}), 1)
+	dbtest.Equal(t, "restrictions after a late replica", replace("1", meshdb.Roster{ID: "3"}), 1)
 
 	s := restore(t, f, lost, dbtest.After(time.Hour))
 	storetest.AddPeer(t, s, dbtest.Own.ID, "site-b", dbtest.T0)
@@ -76,10 +79,10 @@ func returnedAlertGetsItsLabelAndRetraction(t *testing.T, f dbtest.Fixture) {
 		dbtest.Equal(t, a.Title+": the peers get a new version", a.ShareAt != nil, isRestricted)
 	}
 	due := func(finishedAt time.Time) int {
-		dbtest.Must(0, s.ChangeRecoveryState(t.Context(), func(state *store.RecoveryState) {
-			state.Last = store.Recovery{NoticedAt: now, FinishedAt: finishedAt}
+		dbtest.Must(0, s.ChangeRecoveryState(t.Context(), func(state *recoverydb.State) {
+			state.Last = recoverydb.Recovery{NoticedAt: now, FinishedAt: finishedAt}
 		}))(t)
-		share := func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil }
+		share := func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return nil, nil }
 		return dbtest.Must(s.ShareDueAlerts(t.Context(), dbtest.Own.ID, dbtest.EveryGate, now.Add(time.Hour), 10, share))(t)
 	}
 	dbtest.Equal(t, "versions during the recovery", due(time.Time{}), 0)

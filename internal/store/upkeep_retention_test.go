@@ -7,6 +7,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -23,7 +25,7 @@ func TestRetentionOnEveryDatabase(t *testing.T) {
 
 // put stores a local alert that was raised at the given time and has had the given status since then.
 func put(t *testing.T, s *store.Store, title string, at time.Time, status federation.AlertStatus,
-	out ...store.Outgoing) federation.Alert {
+	out ...outboxdb.Outgoing) federation.Alert {
 	t.Helper()
 	a := dbtest.AlertOf(t, title, at)
 	a.Status = status
@@ -39,7 +41,7 @@ func put(t *testing.T, s *store.Store, title string, at time.Time, status federa
 func writeNote(t *testing.T, s *store.Store, alertID string, at time.Time) federation.Entry {
 	t.Helper()
 	return dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, alertID, at,
-		func([]federation.Entry) (store.NewEntry, error) { return dbtest.NoteOnCase("secret"), nil }))(t)
+		func([]federation.Entry) (logdb.NewEntry, error) { return dbtest.NoteOnCase("secret"), nil }))(t)
 }
 
 func alertsOfCasesAndWithNewNotesAreKept(t *testing.T, f dbtest.Fixture) {
@@ -47,10 +49,10 @@ func alertsOfCasesAndWithNewNotesAreKept(t *testing.T, f dbtest.Fixture) {
 	local, ofPeer := put(t, s, "in a case", dbtest.T0, federation.Resolved), dbtest.Received(t, "1")
 	ofPeer.Status = federation.Resolved
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{ofPeer}, nil))(t)
-	entries := []store.NewEntry{dbtest.OpenedAs("Case", federation.High)}
+	entries := []logdb.NewEntry{dbtest.OpenedAs("Case", federation.High)}
 	for _, a := range []federation.Alert{local, ofPeer} {
 		entries = append(entries,
-			store.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, a))(t)})
+			logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, a))(t)})
 	}
 	id := dbtest.OpenCase(t, s, entries...)
 	writeNote(t, s, put(t, s, "old note", dbtest.T0, federation.Resolved).ID, dbtest.T0)
@@ -78,11 +80,11 @@ func untouchedAlertsClosedAtOriginAreDeleted(t *testing.T, f dbtest.Fixture) {
 func oldClosedAlertsAreDeleted(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	old, cut := dbtest.T0, dbtest.After(10*dbtest.Day)
-	resolved := put(t, s, "resolved", old, federation.Resolved, store.Outgoing{MsgID: "m"})
+	resolved := put(t, s, "resolved", old, federation.Resolved, outboxdb.Outgoing{MsgID: "m"})
 	put(t, s, "false positive", old.Add(time.Second), federation.FalsePositive)
 	put(t, s, "open", old, federation.Investigating)
 	put(t, s, "closed lately", cut, federation.Resolved)
-	put(t, s, "waits", old, federation.Resolved, store.Outgoing{MsgID: "w"})
+	put(t, s, "waits", old, federation.Resolved, outboxdb.Outgoing{MsgID: "w"})
 	gone := dbtest.Received(t, "1")
 	gone.Retraction = &federation.Retraction{At: dbtest.T0, Reason: "a test"}
 	gone.Title = "retracted"
@@ -91,7 +93,7 @@ func oldClosedAlertsAreDeleted(t *testing.T, f dbtest.Fixture) {
 	gone.Version = 2
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{gone}, nil))(t)
 	first := dbtest.Must(s.Outbox(t.Context(), 1))(t)
-	if _, err := s.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: first[0], Sequence: 7}}); err != nil {
+	if _, err := s.Published(t.Context(), dbtest.T0, []outboxdb.Confirmed{{Queued: first[0], Sequence: 7}}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -11,8 +11,8 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/alert/query"
-	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/internal/store/worddb"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -24,7 +24,7 @@ func TestWordsOnEveryDatabase(t *testing.T) {
 }
 
 // titlesWith returns the sorted titles of the matches of a query.
-func (q queue) titlesWith(text string, r store.PageRequest) []string {
+func (q queue) titlesWith(text string, r querydb.PageRequest) []string {
 	r.Limit = 2000
 	return sortedTitles(dbtest.Must(q.QueryAlerts(q.t.Context(), q.selection(text), r))(q.t).Items)
 }
@@ -59,12 +59,12 @@ func indexOfWordsNeverChangesResults(t *testing.T, f dbtest.Fixture) {
 		dbtest.Must(q.ReceiveAlerts(ctx, []federation.Alert{*a}, nil))(t)
 		for _, blocks := range []int{0, 1 + random.IntN(2)} {
 			dbtest.Must(q.IndexWords(ctx, blocks))(t)
-			r := store.PageRequest{Sort: federation.AlertOrders()[step%6], Uncounted: blocks == 1}
+			r := querydb.PageRequest{Sort: federation.AlertOrders()[step%6], Uncounted: blocks == 1}
 			dbtest.Equal(t, word, q.titlesWith(strings.ToLower(word), r), []string{a.Title})
 		}
 	}
-	dbtest.Equal(t, "alerts with a part of the words", len(q.titlesWith("οδος*qx", store.PageRequest{})), 24)
-	dbtest.Equal(t, "alerts without one word", len(q.titlesWith("-οδοςaqx", store.PageRequest{})), len(all)-1)
+	dbtest.Equal(t, "alerts with a part of the words", len(q.titlesWith("οδος*qx", querydb.PageRequest{})), 24)
+	dbtest.Equal(t, "alerts without one word", len(q.titlesWith("-οδοςaqx", querydb.PageRequest{})), len(all)-1)
 
 	candidates := func(word string) int {
 		dbtest.Must(q.IndexWords(ctx, 100))(t)
@@ -101,7 +101,7 @@ func shortWordsSkipOnlyBlocksWithTheirBits(t *testing.T, f dbtest.Fixture) {
 			for _, i := range want {
 				titles = append(titles, all[i].Title)
 			}
-			dbtest.Equal(t, text+" "+when, q.titlesWith(text, store.PageRequest{}), titles)
+			dbtest.Equal(t, text+" "+when, q.titlesWith(text, querydb.PageRequest{}), titles)
 		}
 		spans := dbtest.Must(worddb.Candidates(ctx, db, []query.Pattern{{"", "rdp", ""}}))(t)
 		dbtest.Equal(t, "spans "+when, len(spans), wantSpans)
@@ -133,7 +133,7 @@ func endOfValueSkipsBlocksWithTheTextOnly(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(q.IndexWords(ctx, 100))(t)
 	spans := dbtest.Must(worddb.Candidates(ctx, dbtest.DB(q.Store).Writer, []query.Pattern{{"", ".exe"}}))(t)
 	dbtest.Equal(t, "spans: one block, and future alerts", len(spans), 2)
-	dbtest.Equal(t, "matches", q.titlesWith("ioc:*.exe", store.PageRequest{}), []string{all[300].Title})
+	dbtest.Equal(t, "matches", q.titlesWith("ioc:*.exe", querydb.PageRequest{}), []string{all[300].Title})
 }
 
 // pagesOfWordsDoNotDependOnTheirPlan compares all pages with those of a site without an index and with one window.
@@ -155,7 +155,7 @@ func pagesOfWordsDoNotDependOnTheirPlan(t *testing.T, f dbtest.Fixture) {
 		all[i] = a
 	}
 	dbtest.Must(q.ReceiveAlerts(ctx, all, nil))(t)
-	titles := func(text string, r store.PageRequest) (all []string) {
+	titles := func(text string, r querydb.PageRequest) (all []string) {
 		for more := true; more; more = !r.After.IsZero() {
 			page := dbtest.Must(q.QueryAlerts(ctx, q.selection(text), r))(t)
 			for _, a := range page.Items {
@@ -170,14 +170,14 @@ func pagesOfWordsDoNotDependOnTheirPlan(t *testing.T, f dbtest.Fixture) {
 	want := map[string][]string{}
 	for _, text := range texts {
 		for _, order := range orders {
-			want[text+string(order)] = titles(text, store.PageRequest{Sort: order, Limit: len(all)})
+			want[text+string(order)] = titles(text, querydb.PageRequest{Sort: order, Limit: len(all)})
 		}
 	}
 	dbtest.Must(q.IndexWords(ctx, 100))(t)
 	q.limit(150) // one block fits into a window, and the blocks with rdp do not
 	for _, text := range texts {
 		for _, order := range orders {
-			r, want := store.PageRequest{Sort: order, Limit: 15, Quick: true}, want[text+string(order)]
+			r, want := querydb.PageRequest{Sort: order, Limit: 15, Quick: true}, want[text+string(order)]
 			if len(want) <= r.Limit {
 				t.Fatalf("%s has only %d matches", text, len(want))
 			}
@@ -189,7 +189,7 @@ func pagesOfWordsDoNotDependOnTheirPlan(t *testing.T, f dbtest.Fixture) {
 			}
 		}
 	}
-	r := store.PageRequest{Limit: 15, Quick: true}
+	r := querydb.PageRequest{Limit: 15, Quick: true}
 	dbtest.Equal(t, "a quick page is uncounted", dbtest.Must(q.QueryAlerts(ctx, q.selection("rdp"), r))(t).Uncounted, true)
 	q.limit(len(all) + 1)
 	dbtest.Equal(t, "the same with few alerts", dbtest.Must(q.QueryAlerts(ctx, q.selection("rdp"), r))(t).Uncounted, false)
@@ -207,5 +207,5 @@ func wordThatIsCommittedLateIsFound(t *testing.T, f dbtest.Fixture) {
 		}
 		return err
 	}), nil)
-	dbtest.Equal(t, "matches", q.titlesWith("mimikatz", store.PageRequest{}), []string{"b Beacon"})
+	dbtest.Equal(t, "matches", q.titlesWith("mimikatz", querydb.PageRequest{}), []string{"b Beacon"})
 }

@@ -15,12 +15,12 @@ import (
 )
 
 var intakes = []Workload{
-	intake(1, 2_000, atLeast(100)),
-	intake(32, 20_000, atLeast(1000)),
-	intake(128, 20_000, atLeast(1000)),
+	intakeWorkload(1, 2_000, atLeast(100)),
+	intakeWorkload(32, 20_000, atLeast(1000)),
+	intakeWorkload(128, 20_000, atLeast(1000)),
 }
 
-func intake(connections, n int, goal Goal) Workload {
+func intakeWorkload(connections, n int, goal Goal) Workload {
 	return Workload{
 		Name: fmt.Sprintf("intake-%d", connections), Unit: requests, Goals: []Goal{goal},
 		Does: "POST /api/v1/alerts over " + Counted(connections, "connection") +

@@ -15,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -159,11 +160,11 @@ func (s *searchedMesh) fill(ctx context.Context, dsn string) error {
 	step := storedDays * 24 * time.Hour / time.Duration(s.alerts)
 	first := time.Now().Add(-storedDays * 24 * time.Hour).UTC()
 	for from := 0; from < s.alerts && err == nil; from += fillBatchSize {
-		var batch []store.NewRecord
+		var batch []intake.NewRecord
 		for i := from; i < min(from+fillBatchSize, s.alerts); i++ {
 			a := searchedAlert(i).Alert(uuid.NewV7().String(), first.Add(time.Duration(i)*step))
 			a.SharedSeverity = "" // so that reconciliation does not send it
-			batch = append(batch, store.NewRecord{Record: federation.Record{Alert: a}})
+			batch = append(batch, intake.NewRecord{Record: federation.Record{Alert: a}})
 		}
 		_, err = st.RaiseAlerts(ctx, "", federation.Gate{}, batch)
 	}

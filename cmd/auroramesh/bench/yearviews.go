@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/demo/history"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/querydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -107,7 +108,7 @@ func countUntaken(ctx context.Context, st *store.Store, own federation.SiteID) (
 		return 0, err
 	}
 	terms = append(query.OfSensors(federation.High, nil, nil), terms...)
-	counts, isComplete, err := st.TallyRules(ctx, store.Selection{Query: terms, Own: own})
+	counts, isComplete, err := st.TallyRules(ctx, querydb.Selection{Query: terms, Own: own})
 	if err == nil && !isComplete {
 		err = errors.New("it is incomplete")
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/linkproxy"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -269,7 +270,7 @@ func TestConsumersCheckIgnoresRelayedPeers(t *testing.T) {
 	for _, peer := range []federation.SiteID{"site-b", "site-c", "site-d"} {
 		storetest.AddPeer(t, st, "site-a", peer, time.Now())
 	}
-	for _, p := range []store.RelayedPeer{{Peer: "site-b", Since: time.Now()},
+	for _, p := range []meshdb.RelayedPeer{{Peer: "site-b", Since: time.Now()},
 		{Peer: "site-c", Since: time.Now(), Direct: true}} {
 		if err := st.StartRelaying(t.Context(), p); err != nil {
 			t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/settings"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/notifydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -27,13 +27,13 @@ func TestFailingTargetOfNotificationsIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := p.store.NextNotifications(t.Context(), "chat", "msg_1", now,
-		store.NotificationLimits{Before: now, First: 1}); err != nil {
+		notifydb.NotificationLimits{Before: now, First: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.store.FinishAttempt(t.Context(), "chat", "msg_1", now,
-		func(s *federation.NotificationTarget) store.NotificationOutcome {
+		func(s *federation.NotificationTarget) notifydb.NotificationOutcome {
 			s.FailingSince, s.Error = &now, "the receiver answered 403"
-			return store.NotificationOutcome{HoldUntil: now.Add(time.Hour)}
+			return notifydb.NotificationOutcome{HoldUntil: now.Add(time.Hour)}
 		}); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -33,7 +33,7 @@ func lastBackup(ctx context.Context, p *probe) []Finding {
 	if !state.BackupAt.IsZero() {
 		p.notes = []string{fmt.Sprintf("The last backup is %s old.", meshmap.Duration(p.Now().Sub(state.BackupAt).Abs()))}
 	}
-	isLater := func(m store.MigrationState) bool { return m.AppliedAt != nil && m.AppliedAt.After(state.BackupAt) }
+	isLater := func(m sqldb.MigrationState) bool { return m.AppliedAt != nil && m.AppliedAt.After(state.BackupAt) }
 	if slices.ContainsFunc(applied, isLater) {
 		p.notes = append(p.notes, "No backup was made with this version: run auroramesh backup FILE.")
 	}

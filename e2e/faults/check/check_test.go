@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -174,7 +176,7 @@ func filled(t *testing.T, dsn string, alerts ...federation.Alert) string {
 			_, _, err = st.RaiseAlert(t.Context(), a, nil)
 		} else {
 			_, err = st.ReceiveAlerts(t.Context(), []federation.Alert{a},
-				func([]store.ReceivedAlert) []store.Outgoing { return []store.Outgoing{{Subject: "none"}} })
+				func([]intake.ReceivedAlert) []outboxdb.Outgoing { return []outboxdb.Outgoing{{Subject: "none"}} })
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/ownfunction/release"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -31,7 +31,7 @@ const (
 // followAll applies the newest decisions about all functions, and then fetches their missing files.
 func (r releases) followAll(ctx context.Context) error {
 	all, err := r.store.OwnFunctions(ctx)
-	all = slices.DeleteFunc(all, func(f store.Function) bool { return f.From == "" })
+	all = slices.DeleteFunc(all, func(f functiondb.Function) bool { return f.From == "" })
 	if err != nil || len(all) == 0 {
 		return err
 	}
@@ -49,14 +49,14 @@ func (r releases) followAll(ctx context.Context) error {
 	turn, cancel := context.WithTimeout(ctx, fetchTurn)
 	defer cancel()
 	for i, f := range all {
-		p := store.ReleaseProblem{Text: problems[i]}
+		p := functiondb.ReleaseProblem{Text: problems[i]}
 		if missing, err := r.complete(ctx, turn, f.OwnFunction); err != nil {
 			failed = errors.Join(failed, err)
 		} else if missing != "" {
 			p.Text = missing
 		}
 		if blocked := release.CheckStart(r.auth, holds); blocked != nil {
-			p = store.ReleaseProblem{Text: fault.Of(blocked).Message, Blocks: true}
+			p = functiondb.ReleaseProblem{Text: fault.Of(blocked).Message, Blocks: true}
 		}
 		if p != f.ReleaseProblem {
 			failed = errors.Join(failed, unlessRemoved(r.store.SetReleaseProblem(ctx, f.Name, p)))

@@ -7,22 +7,22 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Read is the type of [store.Store.Routes].
-type Read func(context.Context, federation.Identity) (store.Routes, error)
+type Read func(context.Context, federation.Identity) (meshdb.Routes, error)
 
 // New wraps read for a caller that polls the routes of one site every second, which reads three rows per peer. The
 // routes are reused for [pace.RouteAge], unless peers returns another number of peers. The caller must not modify them.
 func New(read Read, peers func(context.Context, federation.SiteID) ([]federation.SiteID, error)) Read {
 	var (
 		mu     sync.Mutex
-		cached store.Routes
+		cached meshdb.Routes
 		until  time.Time
 	)
-	return func(ctx context.Context, own federation.Identity) (store.Routes, error) {
+	return func(ctx context.Context, own federation.Identity) (meshdb.Routes, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Now().Before(until) {

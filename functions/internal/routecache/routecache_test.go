@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -15,8 +15,8 @@ func TestRoutesAreReusedUntilPeerJoins(t *testing.T) {
 	t.Parallel()
 	for peers, want := range map[int]int{1: 10, 2: 6, 5: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			routes, reads := store.Routes{Sites: make([]federation.Site, peers)}, 0
-			read := routecache.New(func(context.Context, federation.Identity) (store.Routes, error) {
+			routes, reads := meshdb.Routes{Sites: make([]federation.Site, peers)}, 0
+			read := routecache.New(func(context.Context, federation.Identity) (meshdb.Routes, error) {
 				reads++
 				return routes, nil
 			}, func(context.Context, federation.SiteID) ([]federation.SiteID, error) { return routes.Peers(), nil })

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// signatures has the ID, the category and the text of each signature in internal/source/sensor/testdata/suricata. These samples
+// signatures has the ID, the category and the text of each signature in the Suricata samples of package sensor. They
 // are from https://github.com/FrankHassanabad/suricata-sample-data, MIT licence, (c) 2018 Frank Hassanabad.
 //
 //go:embed signatures.tsv

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -34,7 +35,7 @@ func New(st *store.Store, now func() time.Time) Clock {
 }
 
 // Reading is the time at one moment, with the history of the clock.
-type Reading struct{ state store.ClockState }
+type Reading struct{ state recoverydb.Clock }
 
 // Now returns the time of the reading.
 func (r Reading) Now() time.Time { return r.state.ReadAt }
@@ -77,7 +78,7 @@ func (c Clock) Read(ctx context.Context) (Reading, error) {
 	}
 	is := next(was, c.now().UTC(), links) // UTC drops the monotonic reading, which never jumps
 	if is.ReadAt.Sub(was.ReadAt).Abs() >= storeInterval || !is.DoubtUntil.Equal(was.DoubtUntil) {
-		err = c.states.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
+		err = c.states.ChangeRecoveryState(ctx, func(s *recoverydb.State) {
 			s.Clock = next(s.Clock, c.now().UTC(), links)
 			is = s.Clock
 		})
@@ -86,7 +87,7 @@ func (c Clock) Read(ctx context.Context) (Reading, error) {
 }
 
 // next returns the state after a reading.
-func next(s store.ClockState, now time.Time, links []federation.Link) store.ClockState {
+func next(s recoverydb.Clock, now time.Time, links []federation.Link) recoverydb.Clock {
 	if step := now.Sub(s.ReadAt); !s.ReadAt.IsZero() && step.Abs() > tolerance {
 		s = jumped(s, now, step)
 	}
@@ -109,7 +110,7 @@ func next(s store.ClockState, now time.Time, links []federation.Link) store.Cloc
 	return s
 }
 
-func jumped(s store.ClockState, now time.Time, step time.Duration) store.ClockState {
+func jumped(s recoverydb.Clock, now time.Time, step time.Duration) recoverydb.Clock {
 	// The two steps differ by the time for which the site was stopped.
 	slack := min(max(step.Abs()/100, tolerance), doubtTime)
 	if s.Jump < 0 && step+s.Jump >= -slack {

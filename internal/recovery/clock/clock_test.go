@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -14,7 +14,7 @@ var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 type site struct{ Reading }
 
-func running() site { return site{Reading{next(store.ClockState{}, start, nil)}} }
+func running() site { return site{Reading{next(recoverydb.Clock{}, start, nil)}} }
 
 // step moves the clock, and reads it with peers whose clocks have the given offsets.
 func (s site) step(d time.Duration, offsets ...time.Duration) site {

@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -182,7 +183,7 @@ func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err er
 	if last.Sequence > 0 {
 		copied, err := readCopy(ctx, s, last.Sequence)
 		if err == nil && copied.Number != last.Number {
-			last, err = store.Restriction{}, c.forgetCopies(ctx, mayBeRestored)
+			last, err = restrictiondb.Restriction{}, c.forgetCopies(ctx, mayBeRestored)
 		}
 		if err != nil {
 			return 0, err
@@ -207,12 +208,12 @@ func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err er
 
 // readCopy returns the change with a sequence, or the zero value if there is none. It deletes any other message: a peer
 // can direct an answer of the server to the stream.
-func readCopy(ctx context.Context, s jetstream.Stream, sequence uint64) (r store.Restriction, err error) {
+func readCopy(ctx context.Context, s jetstream.Stream, sequence uint64) (r restrictiondb.Restriction, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	msg, err := s.GetMsg(ctx, sequence)
 	if err == nil && (json.Unmarshal(msg.Data, &r) != nil || r.Number <= 0 || r.Key == "") {
-		r, err = store.Restriction{}, stream.DeleteMsg(ctx, s, sequence)
+		r, err = restrictiondb.Restriction{}, stream.DeleteMsg(ctx, s, sequence)
 	}
 	if err != nil && !errors.Is(err, jetstream.ErrMsgNotFound) {
 		return r, fmt.Errorf("%w: %w", errJetStream, err)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 )
 
 // policyKey is the key of the restriction that names the policy of the site.
@@ -63,7 +63,7 @@ func (c Copy) restorePolicy(ctx context.Context, part string) error {
 	}
 	has, err := c.store.HasRestriction(ctx, number)
 	if err == nil && !has {
-		r := store.Restriction{Number: number, Key: policyKey, Body: []byte(body)}
+		r := restrictiondb.Restriction{Number: number, Key: policyKey, Body: []byte(body)}
 		_, err = c.store.ImportRestriction(ctx, c.bus.Site().ID, r, c.now())
 	}
 	if err == nil {

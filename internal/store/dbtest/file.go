@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -25,7 +26,7 @@ func Upload(t *testing.T, s *store.Store, id string, data []byte, sum string, at
 	const part = 2 * federation.FileChunk
 	for skip := 0; skip < len(data) || skip == 0; skip += part {
 		Must(s.StoreFilePart(t.Context(),
-			store.FilePart{File: id, First: skip / federation.FileChunk, Data: data[skip:min(skip+part, len(data))]}, at))(t)
+			logdb.FilePart{File: id, First: skip / federation.FileChunk, Data: data[skip:min(skip+part, len(data))]}, at))(t)
 	}
 	return s.FinishFile(t.Context(), id, sum, int64(len(data)), at)
 }
@@ -33,8 +34,8 @@ func Upload(t *testing.T, s *store.Store, id string, data []byte, sum string, at
 // Attach adds an entry about an alert that names a file.
 func Attach(t *testing.T, s *store.Store, alertID, sum string, at time.Time) (federation.Entry, error) {
 	t.Helper()
-	return s.AppendEntry(t.Context(), Own.ID, alertID, at, func([]federation.Entry) (store.NewEntry, error) {
-		return store.NewEntry{
+	return s.AppendEntry(t.Context(), Own.ID, alertID, at, func([]federation.Entry) (logdb.NewEntry, error) {
+		return logdb.NewEntry{
 			Kind: federation.EntryEvidence, Body: federation.EvidenceBody{Name: "memory.dmp", SHA256: sum, Size: 9},
 		}, nil
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -114,9 +115,9 @@ func Messages(t *testing.T, s *store.Store) []string {
 // ClearOutbox empties the outbox.
 func ClearOutbox(t *testing.T, s *store.Store) {
 	t.Helper()
-	var done []store.Confirmed
+	var done []outboxdb.Confirmed
 	for _, q := range Must(s.Outbox(t.Context(), 1000))(t) {
-		done = append(done, store.Confirmed{Queued: q})
+		done = append(done, outboxdb.Confirmed{Queued: q})
 	}
 	if _, err := s.Published(t.Context(), T0, done); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,16 +21,16 @@ func GossipOf(site federation.SiteID, sent time.Time) federation.Gossip {
 }
 
 // MustRecordGossip is like [RecordGossip], but ends the test after an error.
-func MustRecordGossip(t *testing.T, s *store.Store, g federation.Gossip, at time.Time) store.GossipResult {
+func MustRecordGossip(t *testing.T, s *store.Store, g federation.Gossip, at time.Time) meshdb.GossipResult {
 	t.Helper()
 	return Must(RecordGossip(t.Context(), s, g, at))(t)
 }
 
 // RecordGossip stores one heartbeat of a peer.
-func RecordGossip(ctx context.Context, s *store.Store, g federation.Gossip, at time.Time) (store.GossipResult, error) {
+func RecordGossip(ctx context.Context, s *store.Store, g federation.Gossip, at time.Time) (meshdb.GossipResult, error) {
 	results, err := s.RecordGossips(ctx, Own.ID, []federation.Gossip{g}, at, Ages)
 	if err != nil {
-		return store.GossipResult{}, err
+		return meshdb.GossipResult{}, err
 	}
 	return results[0], nil
 }
@@ -52,7 +53,7 @@ func SiteNamed(t *testing.T, s *store.Store, id federation.SiteID) federation.Si
 const LinkAB = "link-site-a-site-b"
 
 // Echoed records one echo over the link to site-b.
-func Echoed(t *testing.T, s *store.Store, o federation.EchoOutcome, at time.Time) []store.Change {
+func Echoed(t *testing.T, s *store.Store, o federation.EchoOutcome, at time.Time) []meshdb.Change {
 	t.Helper()
 	e := federation.Echo{At: at, Outcome: o}
 	if o == federation.Answered {

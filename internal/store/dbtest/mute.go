@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -18,9 +19,9 @@ func NewMuteSite(t *testing.T, f Fixture) MuteSite {
 }
 
 // share returns a message for the peers if the gate admits the alert.
-func share(g federation.Gates, a federation.Alert) (out []store.Outgoing, err error) {
+func share(g federation.Gates, a federation.Alert) (out []outboxdb.Outgoing, err error) {
 	for _, r := range g.Routes(a) {
-		out = append(out, store.Outgoing{MsgID: fmt.Sprint(a.Title, " v", a.Version), AlertID: r.Alert.ID})
+		out = append(out, outboxdb.Outgoing{MsgID: fmt.Sprint(a.Title, " v", a.Version), AlertID: r.Alert.ID})
 	}
 	return out, nil
 }

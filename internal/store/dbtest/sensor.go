@@ -6,11 +6,12 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // SensorRecord returns a record of a sensor that arrives at the given time.
-func SensorRecord(t *testing.T, n federation.NewAlert, at time.Time) store.NewRecord {
+func SensorRecord(t *testing.T, n federation.NewAlert, at time.Time) intake.NewRecord {
 	t.Helper()
 	if n.Source == "" {
 		n.Source = "sensor"
@@ -18,7 +19,7 @@ func SensorRecord(t *testing.T, n federation.NewAlert, at time.Time) store.NewRe
 	if n.Severity == "" {
 		n.Severity = federation.High
 	}
-	return store.NewRecord{Record: Must(n.Record(uuid.NewV7().String(), at))(t)}
+	return intake.NewRecord{Record: Must(n.Record(uuid.NewV7().String(), at))(t)}
 }
 
 // SensorSite is a site that receives one sensor record per minute.
@@ -30,7 +31,7 @@ type SensorSite struct {
 }
 
 // Report stores a sensor record one minute after the last action.
-func (s *SensorSite) Report(n federation.NewAlert) store.StoredRecord {
+func (s *SensorSite) Report(n federation.NewAlert) intake.StoredRecord {
 	s.Helper()
 	s.Now = s.Now.Add(time.Minute)
 	n.Source = s.Source

@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
+	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -18,7 +19,7 @@ type LogSite struct {
 	ID     federation.SiteID
 	Store  *store.Store
 	Gates  map[federation.SiteID]federation.Gate
-	Period time.Duration // see [store.EntriesRequest]
+	Period time.Duration // see [logsync.EntriesRequest]
 }
 
 // Gate returns the outbound gate for a peer. By default it admits high and critical alerts.
@@ -50,7 +51,7 @@ func ReadPages(t *testing.T, site, peer LogSite, at time.Time, n int) (isNew boo
 			t.Fatal(err)
 		}
 		page, err := peer.Store.EntriesFor(ctx, peer.ID, site.ID,
-			store.EntriesRequest{After: row.Read, Recovery: row.Recovery, Loss: row.Gaps.V.Loss, Period: peer.Period},
+			logsync.EntriesRequest{After: row.Read, Recovery: row.Recovery, Loss: row.Gaps.V.Loss, Period: peer.Period},
 			peer.Gate(site.ID), at, 2000,
 			func(e *federation.Entry) { e.Key, e.Signature = "key", "signature" })
 		if err != nil {

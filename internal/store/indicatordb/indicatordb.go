@@ -4,7 +4,7 @@ package indicatordb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.IndicatorTables.
+// Tables has the operations of this package. A Store embeds it as IndicatorTables.
 type Tables struct {
 	db      *sqldb.DB
 	watched *watchlist

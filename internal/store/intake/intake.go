@@ -7,7 +7,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 
-// Tables has the operations of this package. Other programs use it as store.IntakeTables.
+// Tables has the operations of this package. A Store embeds it as IntakeTables.
 type Tables struct {
 	db      *sqldb.DB
 	inForce *policydb.InForce

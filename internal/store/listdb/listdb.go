@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Tables has the operations of this package. Other programs use it as store.ListTables.
+// Tables has the operations of this package. A Store embeds it as ListTables.
 type Tables struct {
 	db *sqldb.DB
 	of *querydb.Selection // a pointer keeps store.Store comparable

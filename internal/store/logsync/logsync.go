@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 
-// Tables has the operations of this package. Other programs use it as store.LogSyncTables.
+// Tables has the operations of this package. A Store embeds it as LogSyncTables.
 type Tables struct {
 	db    *sqldb.DB
 	cover assignment.Cover

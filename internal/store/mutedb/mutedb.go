@@ -4,7 +4,7 @@ package mutedb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.MuteTables.
+// Tables has the operations of this package. A Store embeds it as MuteTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

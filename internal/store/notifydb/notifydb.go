@@ -3,7 +3,7 @@ package notifydb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.NotifyTables.
+// Tables has the operations of this package. A Store embeds it as NotifyTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

@@ -3,7 +3,7 @@ package outboxdb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.OutboxTables.
+// Tables has the operations of this package. A Store embeds it as OutboxTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

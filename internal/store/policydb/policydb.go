@@ -4,7 +4,7 @@ package policydb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.PolicyTables.
+// Tables has the operations of this package. A Store embeds it as PolicyTables.
 type Tables struct {
 	db      *sqldb.DB
 	inForce *InForce

@@ -4,7 +4,7 @@ package querydb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.QueryTables.
+// Tables has the operations of this package. A Store embeds it as QueryTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

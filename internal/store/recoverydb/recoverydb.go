@@ -12,7 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Tables has the operations of this package. Other programs use it as store.RecoveryTables.
+// Tables has the operations of this package. A Store embeds it as RecoveryTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

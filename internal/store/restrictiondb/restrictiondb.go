@@ -8,7 +8,7 @@ package restrictiondb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.RestrictionTables.
+// Tables has the operations of this package. A Store embeds it as RestrictionTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

@@ -3,7 +3,7 @@ package ruledb
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.RuleTables.
+// Tables has the operations of this package. A Store embeds it as RuleTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

@@ -11,7 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Tables has the operations of this package. Other programs use it as store.SourceTables.
+// Tables has the operations of this package. A Store embeds it as SourceTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

@@ -20,7 +20,7 @@ func TestPostgresConnectionsUseConfiguredLimits(t *testing.T) {
 	t.Parallel()
 	dsn := postgrestest.Start(t)
 	open := func(dsn string) *store.Store {
-		s := dbtest.Must(store.OpenWithin(t.Context(), dsn, store.Limits{
+		s := dbtest.Must(store.OpenWithin(t.Context(), dsn, sqldb.Limits{
 			MaxOpen: 3, MaxIdle: 1, MaxLifetime: time.Minute, MaxIdleTime: time.Minute, Statement: 300 * time.Millisecond,
 			Lock: 50 * time.Millisecond,
 		}))(t)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/testkit/postgrestest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -24,7 +25,7 @@ func TestStoreWorksThroughPgBouncer(t *testing.T) {
 					e := dbtest.AuditEntry(fmt.Sprintf("%d-%d", i, n))
 					a := dbtest.Raising(dbtest.AlertOf(t, e.ID, dbtest.T0))
 					a.Audit, a.Share = &e, nil
-					stored, err := s.RaiseAlerts(t.Context(), dbtest.Own.ID, federation.Gate{}, []store.NewRecord{a})
+					stored, err := s.RaiseAlerts(t.Context(), dbtest.Own.ID, federation.Gate{}, []intake.NewRecord{a})
 					if err != nil {
 						return 0, err
 					}

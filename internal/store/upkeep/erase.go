@@ -204,6 +204,11 @@ func eraseReason(ctx context.Context, tx bun.IDB, id string) error {
 	})
 }
 
+// IsErasedIn reports whether a message of a stream contains content that an erasure removes.
+func IsErasedIn(message []byte, erasure federation.Entry) bool {
+	return erasure.IsErasedIn(message) || indicatordb.IsErasedIn(message, erasure)
+}
+
 // HasErasedReason reports whether the copy of a restriction, as JSON, has a reason that an erasure removes.
 func HasErasedReason(message []byte, erasure federation.Entry) bool {
 	_, id, _ := erasure.Alert()

@@ -3,7 +3,7 @@ package upkeep
 
 import "github.com/auroramesh/auroramesh/internal/store/sqldb"
 
-// Tables has the operations of this package. Other programs use it as store.UpkeepTables.
+// Tables has the operations of this package. A Store embeds it as UpkeepTables.
 type Tables struct{ db *sqldb.DB }
 
 // New returns the operations in db.

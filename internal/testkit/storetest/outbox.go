@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Outbox returns the first 10,000 messages in the outbox.
-func Outbox(t testing.TB, st *store.Store) []store.Queued {
+func Outbox(t testing.TB, st *store.Store) []outboxdb.Queued {
 	t.Helper()
 	queued, err := st.Outbox(t.Context(), 10_000)
 	if err != nil {
@@ -20,10 +21,10 @@ func Outbox(t testing.TB, st *store.Store) []store.Queued {
 }
 
 // ClearOutbox deletes all messages in the outbox and returns them.
-func ClearOutbox(t testing.TB, st *store.Store) []store.Queued {
+func ClearOutbox(t testing.TB, st *store.Store) []outboxdb.Queued {
 	t.Helper()
 	queued := Outbox(t, st)
-	done := make([]store.Confirmed, len(queued))
+	done := make([]outboxdb.Confirmed, len(queued))
 	for i, q := range queued {
 		done[i].Queued = q
 	}
@@ -34,7 +35,7 @@ func ClearOutbox(t testing.TB, st *store.Store) []store.Queued {
 }
 
 // Events decodes the events in the given messages. Each message must contain an event.
-func Events(t testing.TB, queued []store.Queued) []federation.Event {
+func Events(t testing.TB, queued []outboxdb.Queued) []federation.Event {
 	t.Helper()
 	events := make([]federation.Event, len(queued))
 	for i, q := range queued {

@@ -6,6 +6,7 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/functiondb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,13 +18,13 @@ func AddResult(t testing.TB, st *store.Store, own federation.SiteID, function, a
 	if _, err := st.SaveFunction(t.Context(), f, at); err != nil {
 		t.Fatal(err)
 	}
-	c := store.Call{ID: uuid.New().String(), Function: function, AlertID: alertID,
+	c := functiondb.Call{ID: uuid.New().String(), Function: function, AlertID: alertID,
 		Event: federation.FunctionEvent{Type: federation.EventAlertCreated, Time: at}}
-	if _, err := st.AddCalls(t.Context(), []store.Call{c}, at); err != nil {
+	if _, err := st.AddCalls(t.Context(), []functiondb.Call{c}, at); err != nil {
 		t.Fatal(err)
 	}
-	attempt := store.Attempt{Call: c, State: federation.CallSucceeded, Result: r}
-	if err := st.SaveAttempts(t.Context(), own, []store.Attempt{attempt}, at); err != nil {
+	attempt := functiondb.Attempt{Call: c, State: federation.CallSucceeded, Result: r}
+	if err := st.SaveAttempts(t.Context(), own, []functiondb.Attempt{attempt}, at); err != nil {
 		t.Fatal(err)
 	}
 }

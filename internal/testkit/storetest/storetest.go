@@ -13,6 +13,7 @@ import (
 	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -46,7 +47,7 @@ func AddFile(t testing.TB, st *store.Store, content string, at time.Time) string
 	t.Helper()
 	hash := sha256.Sum256([]byte(content))
 	sum, id := hex.EncodeToString(hash[:]), uuid.New().String()
-	if _, err := st.StoreFilePart(t.Context(), store.FilePart{File: id, Data: []byte(content)}, at); err != nil {
+	if _, err := st.StoreFilePart(t.Context(), logdb.FilePart{File: id, Data: []byte(content)}, at); err != nil {
 		t.Fatal(err)
 	}
 	if err := st.FinishFile(t.Context(), id, sum, int64(len(content)), at); err != nil {

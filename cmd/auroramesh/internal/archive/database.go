@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 )
 
 // The names of the copy of the database in a backup.
@@ -47,10 +48,10 @@ func lastMigration(ctx context.Context, s settings.Settings) (last string, err e
 // knowsMigration reports whether this version has a migration. An empty name stands for an empty database.
 func knowsMigration(ctx context.Context, name string) (bool, error) {
 	all, err := migrations(ctx, "sqlite::memory:")
-	return name == "" || slices.ContainsFunc(all, func(m store.MigrationState) bool { return m.Name == name }), err
+	return name == "" || slices.ContainsFunc(all, func(m sqldb.MigrationState) bool { return m.Name == name }), err
 }
 
-func migrations(ctx context.Context, url string) ([]store.MigrationState, error) {
+func migrations(ctx context.Context, url string) ([]sqldb.MigrationState, error) {
 	st, err := store.Open(ctx, url)
 	if err != nil {
 		return nil, err

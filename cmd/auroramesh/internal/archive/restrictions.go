@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/admin/people"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -34,7 +35,7 @@ const (
 
 // replaced contains the restrictions of the database that a restore replaces.
 type replaced struct {
-	restrictions []store.Restriction
+	restrictions []restrictiondb.Restriction
 	isSuspended  bool // so it may lack changes itself
 }
 
@@ -86,7 +87,9 @@ func (p *Plan) keepRestrictions(ctx context.Context, st *store.Store, old replac
 		return AccessUnused, err
 	}
 	isSameSite := p.was.ID == p.backup.Site && !p.displace
-	continues := slices.ContainsFunc(old.restrictions, func(r store.Restriction) bool { return r.Number == newest })
+	continues := slices.ContainsFunc(old.restrictions, func(r restrictiondb.Restriction) bool {
+		return r.Number == newest
+	})
 	if isSameSite || continues {
 		for _, r := range old.restrictions {
 			r.Sequence = 0 // the site compares it with JetStream at its start

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -22,7 +23,7 @@ func Publish(t testing.TB, st *store.Store, bus *function.Bus) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		done := []store.Confirmed{{Queued: q, Sequence: sequences[0]}}
+		done := []outboxdb.Confirmed{{Queued: q, Sequence: sequences[0]}}
 		if _, err := st.Published(t.Context(), time.Now(), done); err != nil {
 			t.Fatal(err)
 		}

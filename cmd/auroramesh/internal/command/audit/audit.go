@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -133,7 +134,7 @@ func (c *listCmd) page(ctx context.Context, env *program.Env, f ask.AuditFilter)
 		if page.Head, err = st.AuditHead(ctx); err != nil {
 			return page, err
 		}
-		page.Items, page.Next, err = st.FindAudit(ctx, store.AuditQuery(f))
+		page.Items, page.Next, err = st.FindAudit(ctx, accessdb.AuditQuery(f))
 		return page, err
 	}
 	remote := func(client *apiclient.Client) (ask.AuditPage, error) { return client.Audit(ctx, f) }

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -48,7 +49,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if dir.LacksAuthority() {
 		fmt.Fprintln(env.Err, "warning: only a backup on the machine with the authority counts as the last one")
 	} else {
-		note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt = time.Now().UTC() })
+		note(ctx, env, dir, func(s *recoverydb.State) { s.BackupAt = time.Now().UTC() })
 	}
 	sitestore.Record(ctx, env, "backup", activity.BackUpSite.Of(string(s.ID)))
 	for _, text := range omitted {
@@ -59,7 +60,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 }
 
 // note changes the state of the site for doctor. It is no error if that fails, because the work of the command is done.
-func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*store.RecoveryState)) {
+func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*recoverydb.State)) {
 	var s settings.Settings
 	var ignored error
 	variables, err := sitedir.Read(dir)
@@ -136,7 +137,7 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	if !c.KeepDatabase {
-		note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt, s.IsRestored = b.CreatedAt, true })
+		note(ctx, env, dir, func(s *recoverydb.State) { s.BackupAt, s.IsRestored = b.CreatedAt, true })
 	}
 	fmt.Fprintf(env.Out, "Restored the %s.\n", about)
 	for _, text := range done.Warnings {

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/admin/activity"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/accessdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -120,7 +121,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 			return site.AddPerson(ctx, c.Name, c.Role)
 		},
 		local: func(ctx context.Context, st *store.Store) (apiclient.AccountLink, error) {
-			return st.AddPerson(ctx, store.NewAccount{Name: c.Name, Role: c.Role}, time.Now())
+			return st.AddPerson(ctx, access.NewAccount{Name: c.Name, Role: c.Role}, time.Now())
 		},
 	}.run(ctx, env, c.personFlags)
 }
@@ -149,7 +150,7 @@ func (c *roleCmd) Run(ctx context.Context, env *program.Env) error {
 		action: "role " + string(c.Role), words: activity.ChangePerson.With("role", string(c.Role)),
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.SetRole(ctx, c.Name, c.Role) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
-			return changePerson(ctx, st, store.RoleChange{Name: c.Name, To: c.Role})
+			return changePerson(ctx, st, accessdb.RoleChange{Name: c.Name, To: c.Role})
 		},
 		print: func(env *program.Env, a apiclient.Account) error {
 			return printChange(env, a, "has the role "+string(a.Role)+".")
@@ -171,7 +172,7 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
 		action: "remove", words: activity.RemovePerson,
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.RemovePerson(ctx, c.Name) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
-			return changePerson(ctx, st, store.RoleChange{Name: c.Name, Remove: true})
+			return changePerson(ctx, st, accessdb.RoleChange{Name: c.Name, Remove: true})
 		},
 		print: func(env *program.Env, a apiclient.Account) error {
 			return printChange(env, a, "was removed. Their sessions end within 5 s.")
@@ -179,7 +180,7 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
 	}.run(ctx, env, c.personFlags)
 }
 
-func changePerson(ctx context.Context, st *store.Store, c store.RoleChange) (apiclient.Account, error) {
+func changePerson(ctx context.Context, st *store.Store, c accessdb.RoleChange) (apiclient.Account, error) {
 	s, err := sitestore.Settings()
 	if err != nil {
 		return apiclient.Account{}, err
