@@ -122,8 +122,8 @@ func open(t *testing.T, dsn string) *store.Store {
 func (g *gossiping) beating(t *testing.T, st *store.Store, id federation.SiteID) *function.Running {
 	t.Helper()
 	bus := natstest.Bus(t, g.server, id, "heartbeat")
-	return runs(t, bus, heartbeat.New(g.every, true, []string{"healthsink"}, federation.Gate{MinSeverity: federation.High}, federation.SharingState{},
-		g.ages, st, bus, g.clock))
+	return runs(t, bus, heartbeat.New(heartbeat.Config{Interval: g.every, Thresholds: g.ages, Gate: federation.Gate{MinSeverity: federation.High}},
+		true, []string{"healthsink"}, st, bus, g.clock))
 }
 
 // hear starts the healthsink of a site, so that it receives gossip.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/alertsink"
 	"github.com/auroramesh/auroramesh/functions/deliverywatch"
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/store"
@@ -379,7 +379,7 @@ func TestAlertWithoutPullRequestIsReportedToHeartbeat(t *testing.T) {
 	t.Parallel()
 	a := newDeliveryWatchSite(t, natstest.Start(t, own), own, peer)
 	a.watch(t)
-	wakeUps, err := a.bus.Conn().SubscribeSync(subject.HandOver(own, ask.Heartbeat, peerchange.Trigger))
+	wakeUps, err := a.bus.Conn().SubscribeSync(subject.HandOver(own, ask.Heartbeat, extrabeat.SpreadTrigger))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -251,9 +251,11 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return healthsink.New(federation.SiteID(e.Settings.Primary), e.Settings.Thresholds(), e.Store, b, e.Now)
 		}},
 		{Name: "heartbeat", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			closing := federation.SharingState{PeersMayClose: e.Settings.PeersMayClose, CoveredBy: e.Settings.CoveredBy}
-			return heartbeat.New(e.Settings.Heartbeat(), e.Settings.Enabled, expected(e.Settings), e.Settings.Gate(), closing,
-				e.Settings.Thresholds(), e.Store, b, e.Now)
+			c := heartbeat.Config{
+				Interval: e.Settings.Heartbeat(), Thresholds: e.Settings.Thresholds(), Gate: e.Settings.Gate(),
+				Closing: federation.SharingState{PeersMayClose: e.Settings.PeersMayClose, CoveredBy: e.Settings.CoveredBy},
+			}
+			return heartbeat.New(c, e.Settings.Enabled, expected(e.Settings), e.Store, b, e.Now)
 		}},
 		{
 			Name: "deadletters", Stateless: true,

@@ -19,7 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -139,7 +139,7 @@ func (w watcher) check(ctx context.Context) error {
 		failed = append(failed, w.bus.Wake(ask.AlertRelay))
 	}
 	if len(withoutRequest) > 0 { // the next heartbeat lists it
-		failed = append(failed, peerchange.Report(w.bus, withoutRequest...))
+		failed = append(failed, extrabeat.Ask(w.bus, extrabeat.Spread, extrabeat.Receivers{Peers: withoutRequest}))
 	}
 	return errors.Join(failed...)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/gossip"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -17,9 +18,11 @@ func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
 
 func testBuffer(t *testing.T, interval time.Duration) {
 	st, now := storetest.Open(t), time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+	bus := natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink")
+	clock := func() time.Time { return now }
 	s := sink{
-		thresholds: federation.Thresholds{Degraded: 3 * interval, Down: 8 * interval}, store: tablesOf(st),
-		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
+		thresholds: federation.Thresholds{Degraded: 3 * interval, Down: 8 * interval}, store: st.MeshTables,
+		bus: bus, now: clock, topics: gossip.New(gossip.Config{}, st, bus, clock),
 		buffer: newBuffer(func() bool { return false }),
 	}
 	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: int(interval.Seconds()), Reach: &federation.Reach{}}

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/healthsink"
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -223,7 +223,7 @@ func TestErrorAfterCommitStillWakesOtherFunctions(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startHealthSink(t, st)
-	heartbeats, relays := s.countWakeUps(ask.Heartbeat+"."+peerchange.InformTrigger), s.countWakeUps(ask.AlertRelay)
+	heartbeats, relays := s.countWakeUps(ask.Heartbeat+"."+extrabeat.InformTrigger), s.countWakeUps(ask.AlertRelay)
 	probes := s.countWakeUps(ask.LinkProbe)
 	s.publish(own, gossip(own, now))
 	s.publish("site-b", gossip("site-b", now, federation.LinkView{Peer: "site-c", Status: federation.Down,
@@ -242,7 +242,7 @@ func TestNewPeerIsReportedToHeartbeatInMeshOfAnySize(t *testing.T) {
 		st := storetest.Open(t)
 		storetest.AddPeers(t, st, own, known, time.Now())
 		s := startHealthSink(t, st)
-		heartbeats := s.countWakeUps(ask.Heartbeat + "." + peerchange.InformTrigger)
+		heartbeats := s.countWakeUps(ask.Heartbeat + "." + extrabeat.InformTrigger)
 		s.publish(peer, gossip(peer, time.Now()))
 		s.publish(own, gossip(own, time.Now()))
 		natstest.Eventually(t, "both are handled", func() bool { return s.rejected("own gossip") == 1 })

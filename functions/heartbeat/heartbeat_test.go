@@ -15,14 +15,13 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -67,7 +66,8 @@ func startHeartbeatEvery(t testing.TB, interval time.Duration) *heartbeatSite {
 	}
 	gate := federation.Gate{MinSeverity: federation.High}
 	natstest.Run(t, s.bus,
-		heartbeat.New(interval, true, []string{"heartbeat"}, gate, federation.SharingState{}, heartbeatThresholds, s.store, s.bus, s.now))
+		heartbeat.New(heartbeat.Config{Interval: interval, Thresholds: heartbeatThresholds, Gate: gate},
+			true, []string{"heartbeat"}, s.store, s.bus, s.now))
 	if _, err := s.published.NextMsg(natstest.Limit); err != nil { // a new schedule ticks immediately
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func (s *heartbeatSite) now() time.Time { return time.Unix(0, s.clock.Load()) }
 func (s *heartbeatSite) nextGossip(after time.Duration) (g federation.Gossip, size int) {
 	s.Helper()
 	s.clock.Add(int64(after))
-	if err := s.bus.Wake(ask.Heartbeat); err != nil {
+	if err := extrabeat.Ask(s.bus, extrabeat.Now, extrabeat.ToAll); err != nil {
 		s.Fatal(err)
 	}
 	msg, err := s.published.NextMsg(natstest.Limit)
@@ -311,7 +311,7 @@ func TestChangeOfPeerCausesHeartbeatLaterAmongMorePeers(t *testing.T) {
 			simtime.Run(t, func(t *testing.T) {
 				s := startHeartbeat(t)
 				s.addPeers(peers)
-				if err := peerchange.Report(s.bus); err != nil {
+				if err := extrabeat.Ask(s.bus, extrabeat.Spread, extrabeat.ToAll); err != nil {
 					t.Fatal(err)
 				}
 				if _, err := s.published.NextMsg(10 * time.Second); (err == nil) != want {
@@ -339,11 +339,11 @@ func TestExtraHeartbeatDoesNotOvertakeScheduledOne(t *testing.T) {
 		}
 		return time.Date(2026, 3, 1, 12, 0, int(n), 0, time.UTC)
 	}
-	natstest.Run(t, bus, heartbeat.New(interval, true, nil, federation.Gate{MinSeverity: federation.High}, federation.SharingState{},
-		heartbeatThresholds, storetest.Open(t), bus, now))
+	natstest.Run(t, bus, heartbeat.New(heartbeat.Config{Interval: interval, Thresholds: heartbeatThresholds, Gate: federation.Gate{MinSeverity: federation.High}},
+		true, nil, storetest.Open(t), bus, now))
 	natstest.Eventually(t, "the scheduled heartbeat has begun", func() bool { return readings.Load() > 0 })
 	time.AfterFunc(300*time.Millisecond, func() { close(resume) }) // the chance to overtake
-	if err := bus.Wake(ask.Heartbeat); err != nil {
+	if err := extrabeat.Ask(bus, extrabeat.Now, extrabeat.ToAll); err != nil {
 		t.Fatal(err)
 	}
 	var last federation.Gossip

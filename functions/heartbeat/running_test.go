@@ -22,8 +22,8 @@ func TestPeerListsOnlyItsBuiltInFunctions(t *testing.T) {
 		natstest.Bus(t, hub, "site-a", "heartbeat"), natstest.Bus(t, leaf, "site-b", "heartbeat"),
 		natstest.Bus(t, leaf, "site-b", "heartbeat"),
 	} {
-		natstest.Run(t, bus, heartbeat.New(interval, true, []string{"heartbeat"}, federation.Gate{}, federation.SharingState{}, heartbeatThresholds,
-			storetest.Open(t), bus, time.Now))
+		natstest.Run(t, bus, heartbeat.New(heartbeat.Config{Interval: interval, Thresholds: heartbeatThresholds},
+			true, []string{"heartbeat"}, storetest.Open(t), bus, time.Now))
 	}
 	natstest.Run(t, natstest.Bus(t, leaf, "site-b", "owner"), function.Function{Name: "owner"})
 	client := natstest.Bus(t, hub, "site-a", "client")

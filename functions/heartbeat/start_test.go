@@ -28,7 +28,8 @@ func TestPeerGetsHeartbeatIfLinkConnectsAfterFirstOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			bus.SetKeys(natstest.Key(t, own), natstest.Keys{})
-			natstest.Run(t, bus, heartbeat.New(interval, true, nil, federation.Gate{}, federation.SharingState{}, heartbeatThresholds, st, bus, time.Now))
+			natstest.Run(t, bus, heartbeat.New(heartbeat.Config{Interval: interval, Thresholds: heartbeatThresholds},
+				true, nil, st, bus, time.Now))
 			natstest.Eventually(t, "the scheduled heartbeat is lost", func() bool {
 				h, err := function.Ask(t.Context(), bus, own, function.HealthEndpoint(ask.Heartbeat), struct{}{})
 				return err == nil && h.Triggers[1].Calls > 0 && h.Triggers[1].InFlight == 0

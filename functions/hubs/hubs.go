@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -121,7 +121,7 @@ func (f *follower) round(ctx context.Context,
 	if next.Applied == state.Applied && next.OldAddress == state.OldAddress {
 		return err // after the failure of a hub, all sites would send a heartbeat at once
 	}
-	return errors.Join(err, peerchange.InformHubs(f.bus))
+	return errors.Join(err, extrabeat.Ask(f.bus, extrabeat.Now, extrabeat.ToHubs))
 }
 
 func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.Roster) (enrol.Plan, error) {

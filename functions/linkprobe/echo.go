@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -168,15 +168,15 @@ func (p prober) informPeers(ctx context.Context, changes []meshdb.Change) error 
 	switch {
 	case !isUrgent:
 	case isHub:
-		err = errors.Join(err, peerchange.ReportReach(p.bus))
+		err = errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Reach, extrabeat.ToAll))
 	case hub == "":
-		err = errors.Join(err, p.bus.Wake(ask.Heartbeat))
+		err = errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Now, extrabeat.ToAll))
 	default:
 		if isHubBack { // heartbeat also finds out to which hub the site is connected
-			err = errors.Join(err, peerchange.InformHubs(p.bus))
+			err = errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Now, extrabeat.ToHubs))
 		}
 		if len(reached) > 0 {
-			err = errors.Join(err, peerchange.Report(p.bus, reached...))
+			err = errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Spread, extrabeat.Receivers{Peers: reached}))
 		}
 	}
 	return err

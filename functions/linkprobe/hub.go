@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
@@ -170,11 +170,11 @@ func (p prober) followHub(ctx context.Context) error {
 	}
 	switch { // the peers may have missed heartbeats
 	case s.hubs[own]:
-		return errors.Join(err, peerchange.ReportReach(p.bus))
+		return errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Reach, extrabeat.ToAll))
 	case wasAbsent && len(returned) <= maxLate:
-		return errors.Join(err, peerchange.Inform(p.bus, peerchange.Receivers{Peers: returned}))
+		return errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Now, extrabeat.Receivers{Peers: returned}))
 	case len(returned) > 0:
-		return errors.Join(err, peerchange.Report(p.bus, returned...))
+		return errors.Join(err, extrabeat.Ask(p.bus, extrabeat.Spread, extrabeat.Receivers{Peers: returned}))
 	}
 	return err
 }

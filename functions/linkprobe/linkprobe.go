@@ -74,7 +74,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 		Triggers: []function.Trigger{
 			function.OnDue(interval, p.probe, function.Named("probe"), function.Timeout(2*roundTimeout),
 				function.Woken(pace.Rounds(now, p.recheck), function.CancelOnStop()),
-				function.Woken(p.followHub, function.Named(peerchange.ReachTrigger), function.CancelOnStop())),
+				function.Woken(p.followHub, function.Named(peerchange.HubTrigger), function.CancelOnStop())),
 			function.OnBatch(subject.Disconnected, p.onDisconnected, reports("cut", 0)...),
 			function.OnBatch(subject.Connected, p.onConnected, reports("joined", 0)...),
 			function.On(subject.Refused, p.publishRejected, function.Named("refused")),

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/backlog"
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -57,7 +57,7 @@ func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peer
 			return err
 		}
 	}
-	return a.bus.Wake(ask.Heartbeat)
+	return extrabeat.Ask(a.bus, extrabeat.Now, extrabeat.ToAll)
 }
 
 // startRelay starts relay mode for a peer and records the end of the stream. The peer still pulls the alerts up to this

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
@@ -101,7 +102,10 @@ func (p policy) postpone(ctx context.Context, known, problem string) error {
 
 // announce wakes the functions that use the policy. It is no error if that fails, because they also run on a schedule.
 func (p policy) announce(ctx context.Context) {
-	for _, name := range []string{ask.PeerAdmit, ask.Heartbeat, ask.SiteLog, ask.Indicators, ask.Sharing} {
+	if err := extrabeat.Ask(p.bus, extrabeat.Now, extrabeat.ToAll); err != nil {
+		p.log.WarnContext(ctx, "failed to wake a function", "function", ask.Heartbeat, "error", err)
+	}
+	for _, name := range []string{ask.PeerAdmit, ask.SiteLog, ask.Indicators, ask.Sharing} {
 		if err := p.bus.Wake(name); err != nil {
 			p.log.WarnContext(ctx, "failed to wake a function", "function", name, "error", err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -50,7 +51,7 @@ func (r reconciler) exchangeToken(ctx context.Context, o origin) (answered bool,
 	}
 	if isLost { // sharing ends the hold if JetStream has the change
 		r.log.WarnContext(ctx, "restrictions were lost, holding the alerts; run auroramesh doctor", "peer", o.id)
-		return true, r.bus.Wake(ask.Heartbeat)
+		return true, extrabeat.Ask(r.bus, extrabeat.Now, extrabeat.ToAll)
 	}
 	if newest, err = r.restrictions.Token(ctx, r.log); err != nil { // another replica may have given a newer token
 		return false, err
@@ -91,7 +92,7 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err != nil || !isEnded {
 		return err
 	}
-	return errors.Join(r.bus.Wake(ask.Heartbeat), r.bus.Wake(ask.PeerAdmit))
+	return errors.Join(extrabeat.Ask(r.bus, extrabeat.Now, extrabeat.ToAll), r.bus.Wake(ask.PeerAdmit))
 }
 
 // wakeIfUnconfirmed starts an exchange of tokens if the site holds its alerts until a peer answers.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
@@ -196,7 +197,7 @@ func (s sharing) change(ctx context.Context, g ask.GateOf, save func() error) (a
 				"the gate is stored, but not yet applied to the alerts for %s: %v", g.Peer, err)
 		}
 		// The peers learn whether this site is stricter than the policy. The next heartbeat also says it.
-		_ = s.bus.Wake(ask.Heartbeat)
+		_ = extrabeat.Ask(s.bus, extrabeat.Now, extrabeat.ToAll)
 	}
 	all, err := s.gates(ctx, ask.None{})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/alert/assignment"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
@@ -239,7 +240,7 @@ func (l siteLog) announce(ctx context.Context) error {
 		return err
 	}
 	l.announcedAt.Store(new(time.Now()))
-	return l.bus.Wake(ask.Heartbeat)
+	return extrabeat.Ask(l.bus, extrabeat.Now, extrabeat.ToAll)
 }
 
 // readAll reads the logs of all peers that are due.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -85,7 +86,7 @@ func (t trust) receiveRoster(ctx context.Context, s roster.Signed) (spread roste
 	if slices.ContainsFunc(spread.Peers, func(p roster.Peer) bool {
 		return p.IsOnline && p.State != nil && p.State.ID != offered.ID
 	}) {
-		err = t.bus.Wake(ask.Heartbeat) // a peer that was reconnecting has missed the last one
+		err = extrabeat.Ask(t.bus, extrabeat.Now, extrabeat.ToAll) // a peer that was reconnecting has missed the last one
 	}
 	return spread, err
 }
@@ -197,7 +198,7 @@ func (t trust) enforce(ctx context.Context, own stored) error {
 		return err
 	}
 	err := t.store.ChangeRosterState(ctx, state.ID, func(s *federation.RosterState) { s.Enforced = true })
-	return errors.Join(err, peerchange.InformHubs(t.bus))
+	return errors.Join(err, extrabeat.Ask(t.bus, extrabeat.Now, extrabeat.ToHubs))
 }
 
 // certificates returns the certificates in the roster, for a site that does not run the authority.

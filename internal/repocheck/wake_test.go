@@ -46,6 +46,26 @@ func TestWakeUpsUseExistingFunctions(t *testing.T) {
 	}
 }
 
+func TestOnlyExtrabeatAsksForHeartbeats(t *testing.T) {
+	found := 0
+	for _, f := range files(t) {
+		for _, method := range []string{"Wake", "WakeSoon", "SendWork"} {
+			calls(f.syntax, method, func(c *ast.CallExpr) {
+				switch {
+				case f.test || types.ExprString(c.Args[0]) != "ask.Heartbeat":
+				case f.dir() == "functions/internal/extrabeat":
+					found++
+				default:
+					t.Errorf("%s calls %s for a heartbeat: use extrabeat.Ask", f.path, method)
+				}
+			})
+		}
+	}
+	if found == 0 {
+		t.Error("found no request for a heartbeat")
+	}
+}
+
 // stringConstants returns the values of the string constants of a file by name.
 func stringConstants(t *testing.T, file *ast.File) map[string]string {
 	t.Helper()
@@ -83,8 +103,8 @@ func calls(file *ast.File, name string, f func(*ast.CallExpr)) {
 	})
 }
 
-// TestExtraTicksUseExistingTriggers checks that each call of WakeSoon or UntilDone names an OnDue trigger. An extra tick
-// for a wrong name would be lost without an error.
+// TestExtraTicksUseExistingTriggers checks that each call of WakeSoon or UntilDone names an OnDue trigger. An extra
+// tick for a wrong name would be lost without an error.
 func TestExtraTicksUseExistingTriggers(t *testing.T) {
 	all := slices.DeleteFunc(slices.Clone(files(t)), func(f file) bool { return f.test || f.dir() == "shared/function" })
 	var constants map[string]string

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -88,7 +88,7 @@ func (l *list) check(ctx context.Context) []problems.Problem {
 	problems.Sort(l.own, all)
 	if kinds := problems.KindsOf(problems.At(l.own, all)); !slices.Equal(kinds, l.kinds) {
 		l.kinds = kinds
-		l.site.Bus.WakeSoon(ask.Heartbeat, "beat")
+		_ = extrabeat.Ask(l.site.Bus, extrabeat.Tick, extrabeat.ToAll) // a tick has no error
 	}
 	for i, p := range all {
 		all[i].Known = l.known[p.ID].Known

@@ -1,4 +1,4 @@
-package heartbeat
+package extrabeat
 
 import (
 	"context"
@@ -17,11 +17,11 @@ const (
 	echoTimeout = time.Second
 )
 
-// announceStart makes sure that the peers get a heartbeat as soon as the link works, and then waits until ctx ends. The
+// AnnounceStart makes sure that the peers get a heartbeat as soon as the link works, and then waits until ctx ends. The
 // first scheduled heartbeat is often sent before the leafnode has connected, and after a restart it may not be due.
-func (h heartbeat) announceStart(ctx context.Context) error {
-	for attempt, pause := 0, firstPause; pause < h.interval; attempt, pause = attempt+1, pause+pause/4 {
-		done, err := h.tryToAnnounce(ctx, attempt)
+func (s *Sender) AnnounceStart(ctx context.Context) error {
+	for attempt, pause := 0, firstPause; pause < s.Interval; attempt, pause = attempt+1, pause+pause/4 {
+		done, err := s.tryToAnnounce(ctx, attempt)
 		if err != nil {
 			return err
 		}
@@ -34,21 +34,21 @@ func (h heartbeat) announceStart(ctx context.Context) error {
 }
 
 // tryToAnnounce asks for a heartbeat if it may reach a peer, and reports whether no further attempt is needed.
-func (h heartbeat) tryToAnnounce(ctx context.Context, attempt int) (done bool, err error) {
-	own := h.bus.Site()
-	peers, err := h.store.Peers(ctx, own.ID)
+func (s *Sender) tryToAnnounce(ctx context.Context, attempt int) (done bool, err error) {
+	own := s.Bus.Site()
+	peers, err := s.Store.Peers(ctx, own.ID)
 	switch {
 	case err != nil:
 		return false, err
 	case len(peers) == 0 && own.Tier == federation.Primary: // new sites announce themselves
 		return true, nil
 	case len(peers) == 0: // a peer that gets the heartbeat answers with its own
-		return false, h.bus.Wake(ask.Heartbeat)
+		return false, Ask(s.Bus, Now, ToAll)
 	}
 	ctx, cancel := context.WithTimeout(ctx, echoTimeout)
 	defer cancel()
-	if _, err := function.Ask(ctx, h.bus, peers[attempt%len(peers)], ask.Echo, ask.None{}); err != nil {
+	if _, err := function.Ask(ctx, s.Bus, peers[attempt%len(peers)], ask.Echo, ask.None{}); err != nil {
 		return false, nil // linkprobe reports a link that does not work
 	}
-	return true, h.bus.Wake(ask.Heartbeat)
+	return true, Ask(s.Bus, Now, ToAll)
 }

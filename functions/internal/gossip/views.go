@@ -1,11 +1,11 @@
-package heartbeat
+package gossip
 
 import (
 	"context"
+	"fmt"
 	"slices"
-	"time"
 
-	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,7 +17,10 @@ const viewRepeats = 4
 // A busy hub changes that of all links, and forwards each view to all sites.
 const maxLatencyViews = 2
 
-// addViews adds this site's views of its links to the gossip, so that the peer at the other end knows them. A view is
+// views is the topic of the links, as this site sees them.
+func (s Site) views() part { return part{fill: s.fillViews, read: s.readViews} }
+
+// fillViews adds this site's views of its links to the gossip, so that the peer at the other end knows them. A view is
 // the status of a link as one of its two sites sees it. The gossip contains:
 //
 //   - views that have changed since they were last sent
@@ -25,27 +28,29 @@ const maxLatencyViews = 2
 //   - all views for peers that do not store them
 //   - one other view per heartbeat, in rotation, so that every peer gets a correct view after some time
 //
-// It also requests the views that this site does not have. last is the time of the previous heartbeat, and relayed are
-// the peers that get the alerts of this site from the primary.
-func (h heartbeat) addViews(ctx context.Context, g *federation.Gossip, links []federation.Link, last time.Time,
-	relayed map[federation.SiteID]meshdb.RelayedPeer) error {
-	sent, err := h.store.LastSentViews(ctx)
+// It also requests the views that this site does not have.
+func (s Site) fillViews(ctx context.Context, g *draft) error {
+	links, err := g.links()
+	if err != nil {
+		return err
+	}
+	sent, err := s.store.LastSentViews(ctx)
 	if err != nil {
 		return err
 	}
 	now := g.SentAt
-	g.LinksSince = now.Add(-viewRepeats * h.interval)
-	if last.Before(g.LinksSince) { // after a long pause it is unknown what the peers know
+	g.LinksSince = now.Add(-viewRepeats * s.Interval)
+	if g.previousAt.Before(g.LinksSince) { // after a long pause it is unknown what the peers know
 		g.LinksSince, sent = now, nil
 	}
-	turn := federation.Turn(now, h.interval, 0)
+	turn := federation.Turn(now, s.Interval, 0)
 	var changed, repeated []federation.LinkView
 	for i, l := range links {
 		if l.Probe.Path.Applies() && l.Cause != federation.PeerLeaving { // the peer has its own news of the hub
 			l.Status, l.Probe.Path = federation.Healthy, federation.PathFault{}
 		}
-		v := l.At(now, h.thresholds).View(g.SiteID, now)
-		peer, isRelayed := relayed[v.Peer]
+		v := l.At(now, s.Thresholds).View(g.SiteID, now)
+		peer, isRelayed := g.routes.To[v.Peer]
 		v.Relayed = isRelayed && !peer.Direct
 		before, known := sent[v.Peer]
 		if len(changed) >= maxLatencyViews {
@@ -64,5 +69,28 @@ func (h heartbeat) addViews(ctx context.Context, g *federation.Gossip, links []f
 	changed = changed[:min(len(changed), federation.MaxGossipLinks)] // the next gossip contains the others
 	repeated = repeated[:min(len(repeated), federation.MaxGossipLinks-len(changed))]
 	g.Links = slices.Concat(changed, repeated)
-	return h.store.SaveSentViews(ctx, changed)
+	return s.store.SaveSentViews(ctx, changed)
+}
+
+// readViews wakes linkprobe if any of the gossip contradicts the measured state of a link.
+func (s Site) readViews(ctx context.Context, gossips []Received) error {
+	own := s.bus.Site().ID
+	var peers []federation.SiteID // whose links matter for the comparison
+	for _, g := range gossips {
+		peers = append(peers, g.SiteID)
+		for _, v := range g.Links {
+			if v.Status == federation.Down {
+				peers = append(peers, v.Peer)
+			}
+		}
+	}
+	slices.Sort(peers)
+	links, err := s.store.LinksTo(ctx, own, slices.Compact(peers))
+	if err != nil {
+		return fmt.Errorf("reading the links: %w", err)
+	}
+	if slices.ContainsFunc(gossips, func(g Received) bool { return g.Contradicts(own, links) }) {
+		return s.bus.Wake(ask.LinkProbe)
+	}
+	return nil
 }
