@@ -41,7 +41,6 @@ import (
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
 	"github.com/auroramesh/auroramesh/functions/hubs"
 	"github.com/auroramesh/auroramesh/functions/indicators"
-	"github.com/auroramesh/auroramesh/functions/internal/problemlist"
 	"github.com/auroramesh/auroramesh/functions/internal/releases"
 	"github.com/auroramesh/auroramesh/functions/invoke"
 	"github.com/auroramesh/auroramesh/functions/ledger"
@@ -153,11 +152,9 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return alertquery.New(e.Store, b, e.Now)
 		}},
 		{Name: "topologyquery", New: func(e Env, b *function.Bus) function.Function {
-			f := topologyquery.New(e.Settings.Thresholds(), e.Store, b, e.Registerer, e.Now)
 			site := &health.Site{Settings: e.Settings, Store: e.Store, Bus: b, Now: e.Now, MayWrite: true}
 			site.Functions, site.Optional = Needed(e.Settings)
-			f.Triggers = append(f.Triggers, problemlist.Triggers(site)...)
-			return f
+			return topologyquery.New(e.Settings.Thresholds(), site, e.Store, b, e.Registerer, e.Now)
 		}},
 		{Name: "alertrelay", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			return alertrelay.New(e.Settings.Gate(), limits(e.Settings), e.Store, b, e.Registerer, e.Now)

@@ -1,5 +1,5 @@
 // Package topologyquery answers requests about the sites and links of the mesh as this site sees them, and exports them
-// as metrics.
+// as metrics. It also runs the checks of the site, and lists its problems.
 //
 // Every response applies the present age of the heartbeats to the stored status. So it never shows a silent site or
 // link as healthy, even before the function staleness has updated the stored status.
@@ -16,7 +16,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/backlog"
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/functions/internal/problemlist"
+	"github.com/auroramesh/auroramesh/functions/topologyquery/internal/meshmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/health"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -34,13 +38,13 @@ const (
 	maxTransitions = 2000
 )
 
-// New returns the topologyquery function for the site to which bus is connected.
-func New(t federation.Thresholds, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
+// New returns the topologyquery function for the site to which bus is connected. checks finds the problems of the site.
+func New(t federation.Thresholds, checks *health.Site, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
 	now func() time.Time) function.Function {
-	transitions := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_transitions_total",
-		Help: "Changes of the status of a link or of its cause, by new status and cause."}, []string{"link", "to", "cause"})
-	q := query{t, tablesOf(st), bus, now, transitions}
-	reg.MustRegister(transitions, q.metrics(), q.storageMetrics())
+	q := query{thresholds: t, store: tablesOf(st), bus: bus, now: now}
+	metrics := meshmetrics.Register(reg, q.topology, st.MeshTables, bus)
+	transitions := subject.Event(bus.Site().ID, federation.LinkTransition)
+	list := problemlist.New(checks)
 	return function.Function{
 		Name:        "topologyquery",
 		Description: "Returns the sites and links of the mesh as this site sees them, and deletes removed sites.",
@@ -50,19 +54,22 @@ func New(t federation.Thresholds, st *store.Store, bus *function.Bus, reg promet
 			function.Reply(ask.Sites, q.sites),
 			function.Reply(ask.ForgetSite, q.forget),
 			function.Reply(ask.LinkHistory, q.history),
-			function.On(subject.Event(bus.Site().ID, federation.LinkTransition), q.countTransition, function.Named("count")),
+			function.On(transitions, metrics.CountTransition, function.Named("count")),
 			function.Reply(ask.LinkLatency, q.latency),
+			function.Reply(problems.List, list.Answer),
+			function.Background(list.Keep, function.Named("checks")),
+			function.Reply(problems.Mark, list.Mark, function.Parallel(1)),
+			function.Reply(problems.Unmark, list.Unmark, function.Parallel(1)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
 }
 
 type query struct {
-	thresholds  federation.Thresholds
-	store       tables
-	bus         *function.Bus
-	now         func() time.Time
-	transitions *prometheus.CounterVec
+	thresholds federation.Thresholds
+	store      tables
+	bus        *function.Bus
+	now        func() time.Time
 }
 
 func (q query) topology(ctx context.Context, _ ask.None) (federation.Topology, error) {

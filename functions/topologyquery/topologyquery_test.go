@@ -10,6 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/topologyquery"
+	"github.com/auroramesh/auroramesh/internal/mesh/health"
+	"github.com/auroramesh/auroramesh/internal/settings"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -29,7 +32,7 @@ func TestTopologyLargerThanOneMessageIsComplete(t *testing.T) {
 	now := time.Now()
 	storetest.AddPeers(t, st, own, peers, now)
 	bus := natstest.Bus(t, s, own, "topologyquery")
-	natstest.Run(t, bus, topologyquery.New(thresholds, st, bus, prometheus.NewRegistry(),
+	natstest.Run(t, bus, topologyquery.New(thresholds, checksOf(t, st, bus), st, bus, prometheus.NewRegistry(),
 		func() time.Time { return now }))
 	client := natstest.Bus(t, s, own, "test")
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
@@ -85,7 +88,7 @@ func TestMetricsContainTimeOfLastViolation(t *testing.T) {
 		t.Fatal(err)
 	}
 	bus := natstest.Bus(t, natstest.Start(t, own), own, "topologyquery")
-	natstest.Run(t, bus, topologyquery.New(federation.Thresholds{}, st, bus, reg, time.Now))
+	natstest.Run(t, bus, topologyquery.New(federation.Thresholds{}, checksOf(t, st, bus), st, bus, reg, time.Now))
 	// A scrape omits the metrics that it cannot read within a second.
 	natstest.Eventually(t, "a scrape contains the metric", func() bool {
 		families, err := reg.Gather()
@@ -121,7 +124,7 @@ func TestForgettingSiteDeletesItsConsumers(t *testing.T) {
 		}
 	}
 	thresholds := federation.Thresholds{Degraded: time.Minute, Down: time.Hour}
-	natstest.Run(t, bus, topologyquery.New(thresholds, st, bus, prometheus.NewRegistry(), time.Now))
+	natstest.Run(t, bus, topologyquery.New(thresholds, checksOf(t, st, bus), st, bus, prometheus.NewRegistry(), time.Now))
 	was, err := function.Ask(t.Context(), bus, own, ask.ForgetSite, ask.SiteQuery{Site: "site-b"})
 	if err != nil || was.ID != "site-b" || was.Status != federation.Online {
 		t.Fatalf("got %+v with error %v", was, err)
@@ -133,4 +136,14 @@ func TestForgettingSiteDeletesItsConsumers(t *testing.T) {
 	if !slices.Equal(left, []string{"site-c"}) {
 		t.Errorf("the consumers are %v, want site-c", left)
 	}
+}
+
+// checksOf returns the checks of a site with the default settings.
+func checksOf(t *testing.T, st *store.Store, bus *function.Bus) *health.Site {
+	t.Helper()
+	s, err := settings.Load(map[string]string{"FEDERATION_SITE_ID": string(own)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &health.Site{Settings: s, Store: st, Bus: bus, Now: time.Now}
 }

@@ -17,7 +17,8 @@ import (
 // findTime is the time within which a site finds its problems again after a restart.
 const findTime = 2 * time.Minute
 
-func (l *list) mark(ctx context.Context, m problems.Marking) (problems.Problem, error) {
+// Mark marks a problem as known.
+func (l *List) Mark(ctx context.Context, m problems.Marking) (problems.Problem, error) {
 	now := l.site.Now().UTC()
 	latest := now.AddDate(0, 0, federation.MaxKnownDays).Truncate(time.Second)
 	var wrong fault.Fields
@@ -33,12 +34,13 @@ func (l *list) mark(ctx context.Context, m problems.Marking) (problems.Problem, 
 	return l.change(ctx, m.ID, &federation.KnownProblem{ProblemMark: m.Mark, By: cmp.Or(by.Name, by.Who), At: now})
 }
 
-func (l *list) unmark(ctx context.Context, m problems.Marking) (problems.Problem, error) {
+// Unmark deletes the mark of a known problem.
+func (l *List) Unmark(ctx context.Context, m problems.Marking) (problems.Problem, error) {
 	return l.change(ctx, m.ID, nil)
 }
 
 // change sets or removes the mark of a problem. It stores no text of the problem, which could quote an alert.
-func (l *list) change(ctx context.Context, id string, mark *federation.KnownProblem) (problems.Problem, error) {
+func (l *List) change(ctx context.Context, id string, mark *federation.KnownProblem) (problems.Problem, error) {
 	all := l.check(access.WithChangeRecord(ctx, nil))
 	i := slices.IndexFunc(all, func(p problems.Problem) bool { return p.ID == id })
 	if i < 0 {
@@ -55,7 +57,7 @@ func (l *list) change(ctx context.Context, id string, mark *federation.KnownProb
 
 // updateMarks reads the marks, and deletes those that have ended. all has the problems at the given time. After an
 // error, the marks of the previous round apply.
-func (l *list) updateMarks(ctx context.Context, all []problems.Problem, at time.Time) error {
+func (l *List) updateMarks(ctx context.Context, all []problems.Problem, at time.Time) error {
 	marked, err := l.site.Store.KnownProblems(ctx)
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 const (
@@ -34,18 +33,15 @@ const (
 	maxWait, maxAge = 300 * time.Millisecond, time.Minute
 )
 
-// Triggers returns the triggers that keep the list of a site, and answer for it.
-func Triggers(site *health.Site) []function.Trigger {
-	l := &list{site: site, own: site.Bus.Site().ID, startedAt: time.Now()}
+// New returns the list of a site.
+func New(site *health.Site) *List {
+	l := &List{site: site, own: site.Bus.Site().ID, startedAt: time.Now()}
 	l.cache.check = l.check
-	return []function.Trigger{
-		function.Reply(problems.List, l.answer), function.Background(l.keep, function.Named("checks")),
-		function.Reply(problems.Mark, l.mark, function.Parallel(1)),
-		function.Reply(problems.Unmark, l.unmark, function.Parallel(1)),
-	}
+	return l
 }
 
-type list struct {
+// List has the problems of a site.
+type List struct {
 	site      *health.Site
 	own       federation.SiteID
 	startedAt time.Time
@@ -57,8 +53,8 @@ type list struct {
 	known map[string]problems.Problem // the marked ones by ID, as last read
 }
 
-// keep runs the checks until ctx ends. It needs no schedule, because JetStream can be the problem.
-func (l *list) keep(ctx context.Context) error {
+// Keep runs the checks until ctx ends. It needs no schedule, because JetStream can be the problem.
+func (l *List) Keep(ctx context.Context) error {
 	for pause := pendingInterval; backoff.Sleep(ctx, pause) == nil; {
 		_, r := l.cache.rounds(ctx, problems.Query{})
 		<-r.done
@@ -69,7 +65,7 @@ func (l *list) keep(ctx context.Context) error {
 	return nil
 }
 
-func (l *list) check(ctx context.Context) []problems.Problem {
+func (l *List) check(ctx context.Context) []problems.Problem {
 	checking, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	began, all := l.site.Now(), []problems.Problem{}
@@ -97,9 +93,9 @@ func (l *list) check(ctx context.Context) []problems.Problem {
 	return all[:min(len(all), maxProblems)]
 }
 
-// answer hides the pending problems that are normal for some seconds, or during the start. It shows an older peer at
+// Answer hides the pending problems that are normal for some seconds, or during the start. It shows an older peer at
 // once, because operators check a site right after its upgrade.
-func (l *list) answer(ctx context.Context, q problems.Query) (federation.SiteProblems, error) {
+func (l *List) Answer(ctx context.Context, q problems.Query) (federation.SiteProblems, error) {
 	all, err := l.cache.list(ctx, q)
 	isElection := problems.Has(problems.At(l.own, all.Items), problems.Machine)
 	isStart := time.Since(l.startedAt) < problems.RestartTime

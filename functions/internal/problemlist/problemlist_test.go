@@ -34,14 +34,14 @@ func TestSlowChecksDelayOnlyRequestsWithoutRecentList(t *testing.T) {
 }
 
 func TestStartingSiteHidesPendingProblemsExceptOlderPeer(t *testing.T) {
-	l := &list{own: "berlin", startedAt: time.Now()}
+	l := &List{own: "berlin", startedAt: time.Now()}
 	l.cache.check = func(context.Context) []problems.Problem {
 		return []problems.Problem{
 			{Site: "berlin", Kind: problems.Source, Pending: true},
 			{Site: "berlin", Kind: problems.OlderPeer, Pending: true},
 		}
 	}
-	got, err := l.answer(t.Context(), problems.Query{})
+	got, err := l.Answer(t.Context(), problems.Query{})
 	if err != nil || len(got.Items) != 1 || got.Items[0].Kind != problems.OlderPeer {
 		t.Errorf("got %+v, %v, want only the older peer", got.Items, err)
 	}

@@ -1,4 +1,5 @@
-package topologyquery
+// Package meshmetrics exports the sites and links of the mesh, and the storage of JetStream, as metrics.
+package meshmetrics
 
 import (
 	"cmp"
@@ -8,16 +9,36 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/vitals"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/metric"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// metrics returns a collector that reads the topology at each scrape.
-func (q query) metrics() prometheus.Collector {
+// Metrics are the metrics of the function topologyquery.
+type Metrics struct {
+	topology    func(context.Context, ask.None) (federation.Topology, error)
+	store       store.MeshTables
+	bus         *function.Bus
+	transitions *prometheus.CounterVec
+}
+
+// Register registers the metrics. Each scrape calls topology.
+func Register(reg prometheus.Registerer, topology func(context.Context, ask.None) (federation.Topology, error),
+	st store.MeshTables, bus *function.Bus) Metrics {
+	transitions := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_transitions_total",
+		Help: "Changes of the status of a link or of its cause, by new status and cause."}, []string{"link", "to", "cause"})
+	m := Metrics{topology: topology, store: st, bus: bus, transitions: transitions}
+	reg.MustRegister(transitions, m.ofTopology(), m.ofStorage())
+	return m
+}
+
+// ofTopology returns a collector that reads the topology at each scrape.
+func (m Metrics) ofTopology() prometheus.Collector {
 	return metric.Read(func(ctx context.Context, put metric.Put) error {
-		top, err := q.topology(ctx, ask.None{})
+		top, err := m.topology(ctx, ask.None{})
 		if err != nil {
 			return err
 		}
@@ -31,7 +52,7 @@ func (q query) metrics() prometheus.Collector {
 			}
 		}
 		for _, l := range top.Links {
-			q.createTransitions(l.ID)
+			m.createTransitions(l.ID)
 			peer := string(l.Peer(top.SiteID))
 			for _, status := range federation.LinkStatuses() {
 				put("aurora_link_status", oneIf(l.Status == status), peer, string(status))
@@ -51,14 +72,14 @@ func (q query) metrics() prometheus.Collector {
 				put("aurora_link_finding", 1, key[0], cmp.Or(roles[f.Subject], "relay"), key[1], string(f.Status))
 			}
 		}
-		retired, err := q.store.RetiredSites(ctx)
+		retired, err := m.store.RetiredSites(ctx)
 		if err != nil {
 			return err
 		}
 		for _, site := range retired {
 			put("aurora_site_retired", 1, string(site))
 		}
-		violations, err := q.store.Violations(ctx, time.Time{})
+		violations, err := m.store.Violations(ctx, time.Time{})
 		for _, v := range violations {
 			put("aurora_site_violation_timestamp_seconds", float64(v.At.UnixMicro())/1e6, string(v.Site), string(v.Kind))
 		}
@@ -89,16 +110,16 @@ func (q query) metrics() prometheus.Collector {
 	)
 }
 
-// storageMetrics returns a collector that reads the usage of JetStream at each scrape, also while the database is down.
-func (q query) storageMetrics() prometheus.Collector {
+// ofStorage returns a collector that reads the usage of JetStream at each scrape, also while the database is down.
+func (m Metrics) ofStorage() prometheus.Collector {
 	return metric.Read(func(ctx context.Context, put metric.Put) error {
-		used, reserved, err := vitals.Storage(ctx, q.bus.JetStream())
+		used, reserved, err := vitals.Storage(ctx, m.bus.JetStream())
 		if err != nil {
 			return err
 		}
 		put("aurora_jetstream_storage_bytes", float64(used))
 		put("aurora_jetstream_storage_reserved_bytes", float64(reserved))
-		letters, err := q.bus.JetStream().Stream(ctx, subject.DeadLetterStream(q.bus.Site().ID))
+		letters, err := m.bus.JetStream().Stream(ctx, subject.DeadLetterStream(m.bus.Site().ID))
 		if err == nil {
 			put("aurora_dead_letters", float64(letters.CachedInfo().State.Msgs))
 		}
@@ -121,17 +142,17 @@ func oneIf(condition bool) float64 {
 
 // createTransitions creates the counters for the usual changes of a link with the value 0, because Prometheus misses
 // the first increase of a counter that does not start at 0.
-func (q query) createTransitions(link string) {
-	q.transitions.WithLabelValues(link, string(federation.Healthy), "")
-	q.transitions.WithLabelValues(link, string(federation.LinkDegraded), string(federation.EchoLost))
-	q.transitions.WithLabelValues(link, string(federation.Down), string(federation.TransportDisconnected))
-	q.transitions.WithLabelValues(link, string(federation.Down), string(federation.HeartbeatLate))
+func (m Metrics) createTransitions(link string) {
+	m.transitions.WithLabelValues(link, string(federation.Healthy), "")
+	m.transitions.WithLabelValues(link, string(federation.LinkDegraded), string(federation.EchoLost))
+	m.transitions.WithLabelValues(link, string(federation.Down), string(federation.TransportDisconnected))
+	m.transitions.WithLabelValues(link, string(federation.Down), string(federation.HeartbeatLate))
 }
 
-// countTransition counts a change of a link. Only one replica receives each event, so each change is counted once.
-func (q query) countTransition(_ context.Context, e federation.Event) error {
+// CountTransition counts a change of a link. Only one replica receives each event, so each change is counted once.
+func (m Metrics) CountTransition(_ context.Context, e federation.Event) error {
 	if e.Transition != nil {
-		q.transitions.WithLabelValues(e.Transition.ID, e.Transition.To, string(e.Transition.Cause)).Inc()
+		m.transitions.WithLabelValues(e.Transition.ID, e.Transition.To, string(e.Transition.Cause)).Inc()
 	}
 	return nil
 }
