@@ -8,14 +8,22 @@
 //  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
 //     messages that the gates admit. Then the client gets its response.
 //  4. alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
-//  5. At the peer, alertsink/receive.go gets the alert (federation.SharedAlert) after its signature is verified.
-//     alertsink/store.go applies the inbound gate.
+//  5. At the peer, alertsink/alertsink.go gets the alert (federation.SharedAlert) after its signature is verified, and
+//     applies the inbound gate.
 //  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
 //     A unique index prevents a second copy.
 //
 // Each change at the origin sends the whole alert as a new version. Versions can arrive in any order, and a peer keeps
 // the highest. The gates use the highest severity that an alert has had, so all peers with the alert learn of a lower
 // one.
+//
+// # The path of a heartbeat
+//
+//  1. heartbeat/heartbeat.go counts the heartbeat in the row of its site, lets each topic in internal/gossip fill it
+//     (federation.Gossip), and publishes it.
+//  2. At the peer, healthsink/healthsink.go gets it after its signature is verified. One without news waits in
+//     healthsink/buffer.go for a few seconds.
+//  3. internal/store/meshdb/gossip.go stores it as a site and a link. Each topic then reads it.
 package functions
 
 import (

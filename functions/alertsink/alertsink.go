@@ -1,34 +1,32 @@
-// Package alertsink stores the alerts that the peers share with this site.
-//
-// It pulls from the alert stream of every known peer, across the leafnode. Each batch takes these steps:
-//
-//  1. The trigger verifies that the origin signed each alert. If not, the alert becomes a dead letter.
-//  2. storeBatch drops alerts that this site raised itself (echoes), rejects those that its inbound gate for the origin
-//     does not admit, and stores the others in one transaction. A version that is already stored (a replay) changes
-//     nothing.
-//  3. In relay mode, the sink of the primary adds to the same transaction the messages that forward the alerts to the
-//     other peers, with the signature of their origin.
-//  4. After the commit, the trigger acknowledges the batch to the peer.
-//
-// The primary and the standby also store the signed messages, and other sites the signed retractions. While an origin
-// is away, the function reconcile fetches the missing ones from there: see late.go.
+// Package alertsink stores the alerts that the peers share with this site. It pulls from the alert stream of every
+// known peer, across the leafnode. This file has the path of an alert from top to bottom, and the packages in internal
+// have the details of its steps.
 package alertsink
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/inbound"
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/late"
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/relay"
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/split"
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
+	"github.com/auroramesh/auroramesh/internal/sharing/outbox"
 	"github.com/auroramesh/auroramesh/internal/store"
-	"github.com/auroramesh/auroramesh/internal/store/deliverydb"
+	"github.com/auroramesh/auroramesh/internal/store/intake"
+	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -37,8 +35,6 @@ import (
 const (
 	// rescanInterval is the time after which the routes are read even without a report of a change.
 	rescanInterval = 10 * time.Second
-	// maxBatch is the maximum number of alerts that are stored together.
-	maxBatch = 2 * maxHalf
 	// maxBatchWait is the maximum time that an incomplete batch waits for alerts that are still pending at the origin.
 	maxBatchWait = 50 * time.Millisecond
 	// calmAfter is the time without a link change after which the sink polls its peers less often.
@@ -48,25 +44,26 @@ const (
 // New returns the alertsink function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
-			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
-				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
-			[]string{"origin", "outcome"}),
+	own := bus.Site()
+	s := sink{
+		store: tables{st.MeshTables, st.PolicyTables, st.IntakeTables, st.RecoveryTables}, bus: bus, log: log, now: now,
+		gate: inbound.NewGate(own.ID, st), relay: relay.New(own, st), late: late.New(own, st),
+		metric: inbound.RegisterMetric(reg),
 	}
-	reg.MustRegister(s.received)
-	site := bus.Site().ID
+	batches := split.New(st.Database, s.receive)
+	deadLetters := inbound.DeadLetters{Store: st.DeliveryTables, Now: now}
 	return function.Function{
 		Name:        "alertsink",
 		Description: "Pulls the alerts that the peers share and stores each new version once.",
 		Triggers: []function.Trigger{
-			function.ConsumeEach(s.sources, rescanInterval, s.receive,
-				function.Named("alerts"), function.Batch(maxBatch, maxBatchWait), function.VerifiedOrigin(),
-				function.OnDeadLetter(s.recordDeadLetter),
+			// An alert that its origin has not signed becomes a dead letter. A batch is acknowledged after it is stored.
+			function.ConsumeEach(s.sources, rescanInterval, batches.Store,
+				function.Named("alerts"), function.Batch(split.MaxBatch, maxBatchWait), function.VerifiedOrigin(),
+				function.OnDeadLetter(deadLetters.Record),
 				function.Calm(calmAfter, isLinkChange, subject.Connected, subject.Disconnected,
-					subject.Event(site, federation.LinkTransition)),
+					subject.Event(own.ID, federation.LinkTransition)),
 				function.ConfirmedByGossip(), function.AsFallback(),
-				function.Relisted(subject.Event(site, federation.SiteSeen), peerchange.RoutesSubject(site))),
+				function.Relisted(subject.Event(own.ID, federation.SiteSeen), peerchange.RoutesSubject(own.ID))),
 			function.Reply(lostsite.Receive, s.receiveLate),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
@@ -74,12 +71,22 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 }
 
 type sink struct {
-	store     tables
-	bus       *function.Bus
-	log       *slog.Logger
-	received  *prometheus.CounterVec
-	now       func() time.Time
-	splitting chan struct{} // holds one value for each batch that is being stored in halves
+	store  tables
+	bus    *function.Bus
+	log    *slog.Logger
+	now    func() time.Time
+	gate   inbound.Gate
+	relay  relay.Relay
+	late   late.Alerts
+	metric inbound.Metric
+}
+
+// tables are the parts of the store that this function uses itself.
+type tables struct {
+	store.MeshTables
+	store.PolicyTables
+	store.IntakeTables
+	store.RecoveryTables
 }
 
 // sources lists the consumers that the peers have created for this site, one per lane and peer.
@@ -97,6 +104,86 @@ func (s sink) sources(ctx context.Context) ([]function.Source, error) {
 	return sources, nil
 }
 
+// receive stores alerts that this site has pulled from one peer.
+func (s sink) receive(ctx context.Context, batch []inbound.Alert) error {
+	from := function.SourceOf(ctx).Site
+	if err := s.relay.Check(ctx, from, batch); err != nil {
+		return err
+	}
+	return s.save(ctx, from, batch, false)
+}
+
+// receiveLate stores alerts that another site has stored for an origin that is away.
+func (s sink) receiveLate(ctx context.Context, d lostsite.Delivery) (ask.None, error) {
+	verified, err := s.late.Verify(ctx, d)
+	if err != nil {
+		return ask.None{}, err
+	}
+	if err := s.save(ctx, d.From, verified.Alerts, true); err != nil && !errors.As(err, new(function.Rejected)) {
+		return ask.None{}, err
+	}
+	return ask.None{}, verified.Rejection
+}
+
+// save stores the alerts that the inbound gates admit in one transaction, and returns the reasons for the others as a
+// [function.Rejected]. A version that is already stored (a replay) changes nothing. See [intake.ReceivedBatch] for
+// isLate.
+func (s sink) save(ctx context.Context, from federation.SiteID, batch []inbound.Alert, isLate bool) error {
+	own, now := s.bus.Site().ID, s.now()
+	gates, relayPeers, err := s.store.Inbound(ctx, own, federation.InboundGate())
+	if err != nil {
+		return err
+	}
+	decided, err := s.gate.Apply(ctx, gates, from, batch, now)
+	if err != nil {
+		return err
+	}
+	forwarder, err := s.relay.ForBatch(ctx, relayPeers, batch, decided.Reasons)
+	if err != nil {
+		return err
+	}
+	lastRecovery, err := s.lastRecovery(ctx, decided.Accepted)
+	if err != nil {
+		return err
+	}
+	signed, err := s.late.ForPeers(ctx, batch)
+	if err != nil {
+		return err
+	}
+
+	// The transaction also stores the events about the alerts that are new to it, and the messages that forward them.
+	wake := outbox.WakeForEvents
+	messages := func(arrived []intake.ReceivedAlert) []outboxdb.Outgoing {
+		forwarded := forwarder.Messages(from, batch, arrived)
+		if len(forwarded) > 0 {
+			wake = outbox.Wake
+		}
+		return append(inbound.Events(own, now, arrived, lastRecovery), forwarded...)
+	}
+	arrivals, err := s.store.ReceiveBatch(ctx, intake.ReceivedBatch{
+		Alerts: decided.Accepted, Rejected: decided.Rejected, Messages: messages, Signed: signed, IsLate: isLate,
+	})
+	if err != nil {
+		return fmt.Errorf("storing %d alerts from %s: %w", len(decided.Accepted), from, err)
+	}
+
+	s.metric.Add(decided, arrivals) // after the commit: a batch that fails is delivered again
+	wake(ctx, s.bus, s.log)
+	if len(decided.Reasons) > 0 {
+		return decided.Reasons
+	}
+	return nil
+}
+
+// lastRecovery returns the last recovery of this site if the events about some alerts depend on it.
+func (s sink) lastRecovery(ctx context.Context, alerts []federation.Alert) (recoverydb.Recovery, error) {
+	if !slices.ContainsFunc(alerts, func(a federation.Alert) bool { return a.Version > 1 }) {
+		return recoverydb.Recovery{}, nil
+	}
+	state, err := s.store.RecoveryState(ctx)
+	return state.Last, err
+}
+
 // isLinkChange reports whether a message means that a link between sites has changed. A pending pull request to a
 // consumer may then be lost. Messages about leafnodes count, messages about client connections do not.
 func isLinkChange(subj string, data []byte) bool {
@@ -109,26 +196,4 @@ func isLinkChange(subj string, data []byte) bool {
 		} `json:"client"`
 	}
 	return json.Unmarshal(data, &event) != nil || event.Client.Kind == natsprivate.Leafnode
-}
-
-// recordDeadLetter records that a version of an alert is a dead letter, so that reconciliation does not fetch it again
-// while the dead letter exists. It ignores a payload that does not identify an alert of the site that wrote the
-// message.
-func (s sink) recordDeadLetter(ctx context.Context, payload []byte, reason error) error {
-	var alert struct {
-		OriginSite federation.SiteID `json:"origin_site"`
-		OriginID   string            `json:"origin_alert_id"`
-		Version    int               `json:"alert_version"`
-		RaisedAt   time.Time         `json:"raised_at"`
-	}
-	origin := function.OriginOf(ctx)
-	if json.Unmarshal(payload, &alert) != nil || alert.OriginSite != origin ||
-		(ask.AlertID{ID: alert.OriginID}).Validate() != nil || alert.Version < 0 || alert.Version > federation.MaxVersion ||
-		alert.RaisedAt.Year() < 1970 || alert.RaisedAt.Year() > 9999 {
-		return nil
-	}
-	return s.store.SaveRejectedAlerts(ctx, deliverydb.RejectedAlert{
-		OriginSite: origin, OriginID: alert.OriginID, Version: max(alert.Version, 1), RaisedAt: alert.RaisedAt, At: s.now(),
-		Rule: deliverydb.RuleDeadLetter, Reason: fault.Of(reason).Message,
-	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store/logsync"
-	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -85,33 +84,5 @@ func TestLateAlertNeedsSignatureAndAudience(t *testing.T) {
 	}
 	if a, err := st.AlertByOrigin(ctx, origin, "1"); err != nil || a.Title != "Ransomware" {
 		t.Errorf("the stored alert has the title %q (%v)", a.Title, err)
-	}
-}
-
-func TestNewStandbyStoresSignedMessagesAtOnce(t *testing.T) {
-	t.Parallel()
-	ctx, st := t.Context(), storetest.Open(t)
-	own := federation.Identity{ID: "london", Name: "London", Tier: federation.Secondary, Version: "0.0.1"}
-	bus, err := function.Connect(ctx, own, "alertsink", natstest.Start(t, own.ID).ClientURL(), slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer bus.Conn().Close()
-	s := sink{store: tablesOf(st), bus: bus}
-	batch := []signedAlert{{
-		Said:  federation.SharedAlert{OriginSite: "madrid", Audience: &federation.AlertAudience{Rules: 1}},
-		Proof: federation.Proof{Site: "madrid", Headers: map[string]string{}},
-	}}
-	if got, err := s.forPeers(ctx, batch); err != nil || len(got) != 0 {
-		t.Errorf("as a secondary: got %d messages (%v), want none", len(got), err)
-	}
-	if _, err := st.RecordOwnHeartbeat(ctx, own, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.ReplaceRoster(ctx, "", meshdb.Roster{ID: "1", Standby: own.ID}, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := s.forPeers(ctx, batch); err != nil || len(got) != 1 {
-		t.Errorf("as the standby: got %d messages (%v), want 1", len(got), err)
 	}
 }

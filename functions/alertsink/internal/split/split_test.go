@@ -1,4 +1,4 @@
-package alertsink
+package split
 
 import (
 	"errors"
@@ -6,18 +6,27 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/inbound"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
+// version returns a version of an alert of site-b.
+func version(id string, v int, s federation.Severity) inbound.Alert {
+	return inbound.Alert{Said: federation.SharedAlert{
+		OriginSite: "site-b", OriginID: id, AlertVersion: v,
+		NewAlert: federation.NewAlert{Severity: s, Source: "edr", TLP: federation.TLPClear},
+	}}
+}
+
 func TestSplitKeepsVersionsOfAnAlertInOneHalf(t *testing.T) {
 	const alerts = 100
-	var batch []signedAlert
+	var batch []inbound.Alert
 	for i := range 2 * alerts { // the second half of the batch has version 2 of each alert
 		batch = append(batch, version(fmt.Sprint(i%alerts), 1+i/alerts, federation.High))
 	}
 	halfOf := map[string]int{}
-	for n, h := range split(batch) {
+	for n, h := range halve(batch) {
 		if len(h.alerts) < alerts/5 {
 			t.Errorf("half %d has %d of %d alerts", n, len(h.alerts), len(batch))
 		}

@@ -1,4 +1,5 @@
-package alertsink
+// Package split stores a large batch of alerts in several transactions.
+package split
 
 import (
 	"context"
@@ -6,10 +7,14 @@ import (
 	"hash/maphash"
 	"sync"
 
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/inbound"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 const (
+	// MaxBatch is the maximum number of alerts in a batch.
+	MaxBatch = 2 * maxHalf
 	// maxHalf is the approximate number of alerts in one half of the largest batch.
 	maxHalf = 1000
 	// minSplit is the minimum number of alerts in a batch that is stored in two halves.
@@ -21,13 +26,25 @@ const (
 	maxExclusive = 500
 )
 
-// receive stores a batch of alerts from one peer.
+// Splitter divides batches.
+type Splitter struct {
+	storeBatch func(context.Context, []inbound.Alert) error
+	db         store.Database
+	splitting  chan struct{} // holds one value for each batch that is being stored in halves
+}
+
+// New returns a splitter that passes each part to storeBatch, which may return a [function.Rejected].
+func New(db store.Database, storeBatch func(context.Context, []inbound.Alert) error) Splitter {
+	return Splitter{storeBatch: storeBatch, db: db, splitting: make(chan struct{}, maxSplitting)}
+}
+
+// Store stores a batch of alerts from one peer.
 //
 // It splits a large batch into two halves and stores them concurrently, each in its own transaction: while one
 // transaction waits for the disk, the other uses the processor. This raises the peak rate by more than 10 %. If one
 // half fails, the peer delivers the whole batch again, and the alerts of the stored half are dropped as replays.
-func (s sink) receive(ctx context.Context, batch []signedAlert) error {
-	if !s.store.SupportsConcurrentWrites() {
+func (s Splitter) Store(ctx context.Context, batch []inbound.Alert) error {
+	if !s.db.SupportsConcurrentWrites() {
 		return s.storeInParts(ctx, batch)
 	}
 	if len(batch) < minSplit {
@@ -39,7 +56,7 @@ func (s sink) receive(ctx context.Context, batch []signedAlert) error {
 	default: // maxSplitting other batches are being stored in halves
 		return s.storeBatch(ctx, batch)
 	}
-	halves := split(batch)
+	halves := halve(batch)
 	var errs [2]error
 	var stored sync.WaitGroup
 	for i, h := range halves {
@@ -50,7 +67,7 @@ func (s sink) receive(ctx context.Context, batch []signedAlert) error {
 }
 
 // storeInParts stores a batch in several transactions, one after the other.
-func (s sink) storeInParts(ctx context.Context, batch []signedAlert) error {
+func (s Splitter) storeInParts(ctx context.Context, batch []inbound.Alert) error {
 	if len(batch) <= maxExclusive {
 		return s.storeBatch(ctx, batch)
 	}
@@ -63,21 +80,21 @@ func (s sink) storeInParts(ctx context.Context, batch []signedAlert) error {
 
 // part is a part of a batch, with the index in the whole batch for each alert.
 type part struct {
-	alerts  []signedAlert
+	alerts  []inbound.Alert
 	indexes []int
 }
 
-func (p *part) add(index int, a signedAlert) {
+func (p *part) add(index int, a inbound.Alert) {
 	p.alerts, p.indexes = append(p.alerts, a), append(p.indexes, index)
 }
 
 var hashSeed = maphash.MakeSeed()
 
-// split distributes the alerts of a batch by the hash of their ID. All versions of an alert are in the same half,
+// halve distributes the alerts of a batch by the hash of their ID. All versions of an alert are in the same half,
 // because they must be stored in order.
-func split(batch []signedAlert) (halves [2]part) {
+func halve(batch []inbound.Alert) (halves [2]part) {
 	for i := range halves {
-		halves[i].alerts = make([]signedAlert, 0, len(batch)*11/20) // the halves differ a little
+		halves[i].alerts = make([]inbound.Alert, 0, len(batch)*11/20) // the halves differ a little
 	}
 	for i, signed := range batch {
 		halves[maphash.String(hashSeed, signed.Said.OriginID)%2].add(i, signed)

@@ -1,9 +1,13 @@
-package alertsink
+// Package relay has the part of alertsink for relay mode, in which the primary forwards the alerts of its peers with
+// the signature of their origin.
+package relay
 
 import (
 	"context"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/functions/alertsink/internal/inbound"
+	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/intake"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -12,16 +16,28 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// checkForwarded returns an [identity.Rejection] if a batch from a peer contains alerts of other sites that the peer
+// Relay checks the forwarded alerts that a site receives, and lets a primary forward alerts.
+type Relay struct {
+	own        federation.Identity
+	mesh       store.MeshTables
+	deliveries store.DeliveryTables
+}
+
+// New returns the relay of the site own.
+func New(own federation.Identity, st *store.Store) Relay {
+	return Relay{own: own, mesh: st.MeshTables, deliveries: st.DeliveryTables}
+}
+
+// Check returns an [identity.Rejection] if a batch from a peer contains alerts of other sites that the peer
 // must not forward: only a primary may forward alerts, and only to the sites that the origin permits.
-func (s sink) checkForwarded(ctx context.Context, from federation.SiteID, batch []signedAlert) error {
-	own := s.bus.Site().ID
-	isForwarded := func(signed signedAlert) bool { return signed.Proof.Site != from && signed.Proof.Site != own }
+func (r Relay) Check(ctx context.Context, from federation.SiteID, batch []inbound.Alert) error {
+	own := r.own.ID
+	isForwarded := func(signed inbound.Alert) bool { return signed.Proof.Site != from && signed.Proof.Site != own }
 	first := slices.IndexFunc(batch, isForwarded)
 	if first < 0 {
 		return nil
 	}
-	sites, err := s.store.Sites(ctx, own)
+	sites, err := r.mesh.Sites(ctx, own)
 	if err != nil {
 		return err
 	}
@@ -38,8 +54,8 @@ func (s sink) checkForwarded(ctx context.Context, from federation.SiteID, batch 
 	return nil
 }
 
-// forwarder builds the messages with which a primary forwards alerts between its peers in relay mode.
-type forwarder struct {
+// Forwarder builds the messages with which a primary forwards alerts between its peers in relay mode.
+type Forwarder struct {
 	primary federation.SiteID // this site; empty on a secondary, which forwards nothing
 	// peers are the sites between which this site forwards alerts. They come from the database and not from the settings,
 	// because replicas may run with different settings while these are being changed.
@@ -49,14 +65,14 @@ type forwarder struct {
 	newRejected map[int]bool
 }
 
-// newForwarder returns the forwarder for a batch. The keys of rejected are the indexes of the alerts that the gate
+// ForBatch returns the forwarder for a batch. The keys of rejected are the indexes of the alerts that the gate
 // rejects.
-func (s sink) newForwarder(ctx context.Context, peers []federation.SiteID, batch []signedAlert,
-	rejected function.Rejected) (forwarder, error) {
-	if s.bus.Site().Tier != federation.Primary {
-		return forwarder{}, nil
+func (r Relay) ForBatch(ctx context.Context, peers []federation.SiteID, batch []inbound.Alert,
+	rejected function.Rejected) (Forwarder, error) {
+	if r.own.Tier != federation.Primary {
+		return Forwarder{}, nil
 	}
-	f := forwarder{primary: s.bus.Site().ID, peers: peers, newRejected: map[int]bool{}}
+	f := Forwarder{primary: r.own.ID, peers: peers, newRejected: map[int]bool{}}
 	if len(peers) == 0 {
 		return f, nil
 	}
@@ -66,9 +82,9 @@ func (s sink) newForwarder(ctx context.Context, peers []federation.SiteID, batch
 		ids[alert.OriginSite] = append(ids[alert.OriginSite], alert.OriginID)
 	}
 	for origin := range ids {
-		known, err := s.store.ReceivedVersions(ctx, origin, ids[origin])
+		known, err := r.deliveries.ReceivedVersions(ctx, origin, ids[origin])
 		if err != nil {
-			return forwarder{}, err
+			return Forwarder{}, err
 		}
 		for i := range rejected {
 			if alert := batch[i].Said; alert.OriginSite == origin {
@@ -79,10 +95,10 @@ func (s sink) newForwarder(ctx context.Context, peers []federation.SiteID, batch
 	return f, nil
 }
 
-// messages returns the messages that forward the alerts of a batch. It skips alerts that did not come directly from
+// Messages returns the messages that forward the alerts of a batch. It skips alerts that did not come directly from
 // their origin. It also skips replays, which were already forwarded, unless the origin has retracted them or sent them
 // again for one peer.
-func (f forwarder) messages(from federation.SiteID, batch []signedAlert,
+func (f Forwarder) Messages(from federation.SiteID, batch []inbound.Alert,
 	arrived []intake.ReceivedAlert) (messages []outboxdb.Outgoing) {
 	if f.primary == "" {
 		return nil
@@ -94,11 +110,12 @@ func (f forwarder) messages(from federation.SiteID, batch []signedAlert,
 	for i, signed := range batch {
 		alert := signed.Said
 		isRetracted := alert.Retraction != nil
-		if signed.Proof.Site != from || alert.OriginSite != from || len(f.peers) == 0 && !isRetracted {
+		isFromOrigin := signed.Proof.Site == from && alert.OriginSite == from
+		if !isFromOrigin || (len(f.peers) == 0 && !isRetracted) {
 			continue
 		}
 		_, recipient, _ := subject.ForwardTarget(signed.Proof.Subject)
-		isStored := versions[replayHash(signed)] == max(alert.AlertVersion, 1)
+		isStored := versions[inbound.ReplayHash(signed)] == max(alert.AlertVersion, 1)
 		if isStored || f.newRejected[i] || recipient != "" || isRetracted {
 			messages = append(messages, f.forward(signed)...)
 		}
@@ -113,7 +130,7 @@ func (f forwarder) messages(from federation.SiteID, batch []signedAlert,
 //
 // If the alert is retracted, each message also withdraws it from the stream of this site. If there is no recipient for
 // a retracted alert, forward returns one message without a subject, which only withdraws the alert.
-func (f forwarder) forward(signed signedAlert) (messages []outboxdb.Outgoing) {
+func (f Forwarder) forward(signed inbound.Alert) (messages []outboxdb.Outgoing) {
 	alert := signed.Said
 	severity, recipient, ok := subject.ForwardTarget(signed.Proof.Subject)
 	if !ok {

@@ -1,4 +1,4 @@
-package alertsink
+package inbound
 
 import (
 	"strings"
@@ -13,8 +13,8 @@ import (
 )
 
 // version returns a version of an alert of site-b.
-func version(id string, v int, s federation.Severity) signedAlert {
-	return signedAlert{Said: federation.SharedAlert{
+func version(id string, v int, s federation.Severity) Alert {
+	return Alert{Said: federation.SharedAlert{
 		OriginSite: "site-b", OriginID: id, AlertVersion: v,
 		NewAlert: federation.NewAlert{Severity: s, Source: "edr", TLP: federation.TLPClear},
 	}}
@@ -22,15 +22,15 @@ func version(id string, v int, s federation.Severity) signedAlert {
 
 // After an outage, a batch often has several versions of one alert, in any order.
 func TestGateAdmitsAllVersionsIfItAdmitsOne(t *testing.T) {
-	s := sink{store: tablesOf(storetest.Open(t))}
+	g := NewGate("site-a", storetest.Open(t))
 	gates := federation.Gates{Default: federation.Gate{MinSeverity: federation.Critical}}
 	critical, lowered := version("one", 1, federation.Critical), version("one", 2, federation.Low)
-	for name, batch := range map[string][]signedAlert{
+	for name, batch := range map[string][]Alert{
 		"in order":         {critical, lowered, version("another", 1, federation.Low)},
 		"in reverse order": {lowered, critical, version("another", 2, federation.Low)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := s.decide(t.Context(), gates, batch)
+			got, err := g.decide(t.Context(), gates, batch)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,10 +59,10 @@ func TestAlertThatReturnsInNewVersionCountsAsChanged(t *testing.T) {
 	now := time.Now()
 	a := federation.Alert{ID: "a", Version: 7, Origin: &federation.Origin{RaisedAt: now.Add(-time.Hour)}}
 	arrived := []intake.ReceivedAlert{{Alert: a, Arrival: intake.Stored}}
-	if events := newEvents("site-a", now, arrived, recoverydb.Recovery{}); len(events) != 1 {
+	if events := Events("site-a", now, arrived, recoverydb.Recovery{}); len(events) != 1 {
 		t.Errorf("without a recovery, there are %d events, want 1", len(events))
 	}
-	events := newEvents("site-a", now, arrived, recoverydb.Recovery{NoticedAt: now})
+	events := Events("site-a", now, arrived, recoverydb.Recovery{NoticedAt: now})
 	if len(events) != 2 || !strings.Contains(string(events[1].Payload), `"change":"v7"`) {
 		t.Errorf("after a recovery, the events are %+v", events)
 	}
@@ -70,7 +70,7 @@ func TestAlertThatReturnsInNewVersionCountsAsChanged(t *testing.T) {
 
 func TestAlertThatArrivesAfterItsErasureCausesNoEvent(t *testing.T) {
 	a := federation.Alert{ID: "a", Version: 1, Origin: &federation.Origin{}, Erased: federation.EraseAlert}
-	if events := newEvents("site-a", time.Now(), []intake.ReceivedAlert{{Alert: a, Arrival: intake.Stored}}, recoverydb.Recovery{}); len(events) > 0 {
+	if events := Events("site-a", time.Now(), []intake.ReceivedAlert{{Alert: a, Arrival: intake.Stored}}, recoverydb.Recovery{}); len(events) > 0 {
 		t.Errorf("the events are %+v", events)
 	}
 }
