@@ -1,3 +1,3 @@
-// Package indicator groups the packages through which indicators enter and leave a site: imports, the values of cases,
-// and block lists.
+// Package indicator groups the packages through which indicators enter and leave a site: the formats of lists, imports,
+// the values of cases, and block lists.
 package indicator

@@ -1,3 +1,3 @@
-// Package mesh groups the packages that connect sites and describe their links: enrolment, the roster, the choice of a
-// hub, the discovery of functions, findings, and the problems of sites.
+// Package mesh groups the packages that connect sites and describe their links: enrolment, the authority, keys, the
+// roster, the choice of a hub, the discovery of functions, findings, and the problems of sites.
 package mesh

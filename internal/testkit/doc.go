@@ -1,2 +1,2 @@
-// Package testkit groups the helpers of tests that other modules do not need. The product does not import them.
+// Package testkit groups the helpers of tests. The product does not import them.
 package testkit
