@@ -23,9 +23,9 @@ var breakages = map[string]breakage{
 		"a.ID += time.Now().Format(time.StampNano); a.DedupHash = ReplayHash(s.OriginSite, a.ID)",
 	},
 	// Messages are deleted from the outbox before the server has confirmed them.
-	"outbox": {"functions/alertrelay/alertrelay.go", "sequences, err := r.bus.Store(ctx, msgs)", `early := make([]store.Confirmed, len(queued))
+	"outbox": {"functions/alertrelay/alertrelay.go", "sequences, err := r.bus.Store(ctx, msgs)", `early := make([]outboxdb.Confirmed, len(queued))
 	for i, q := range queued {
-		early[i] = store.Confirmed{Queued: q, Sequence: 1}
+		early[i] = outboxdb.Confirmed{Queued: q, Sequence: 1}
 	}
 	if _, err := r.store.Published(ctx, r.now(), early); err != nil {
 		return nil, err
