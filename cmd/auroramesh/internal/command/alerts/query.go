@@ -42,7 +42,7 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) e
 		}
 	}
 	if !c.JSON && output.IsRowsOnly(env.Out) {
-		fmt.Fprint(env.Err, whyPartial(federation.QueryTotal{Indexing: page.Indexing}))
+		fmt.Fprint(env.Err, whyPartial(federation.QueryTotal{SearchedTo: page.SearchedTo, Indexing: page.Indexing}))
 		return nil
 	}
 	if page.Uncounted {
@@ -71,7 +71,14 @@ func (c *listCmd) readMatches(ctx context.Context, env *program.Env, client *api
 	}
 	page, err := client.QueryAlerts(ctx, r)
 	output.WriteHints(env.Err, page.Hints, query.HintsOf(r.Query)...)
-	for err == nil && page.Next != "" && (c.All || len(page.Items) < c.Limit) {
+	needsMore := func() bool { return err == nil && page.Next != "" && (c.All || len(page.Items) < c.Limit) }
+	bar := output.NewProgress(env.Err, "searching")
+	if needsMore() {
+		bar.BeginCount(-1)
+		defer bar.End()
+	}
+	for needsMore() {
+		bar.Set(int64(len(page.Items)))
 		if r.After, err = federation.ParseCursor("next", page.Next); err != nil {
 			return page, err
 		}
@@ -139,7 +146,8 @@ func matchCount(t federation.QueryTotal) string {
 func whyPartial(t federation.QueryTotal) string {
 	switch {
 	case t.SearchedTo != nil:
-		return "The site has searched up to the alerts that it received at " + output.Stamp(t.SearchedTo) + ".\n"
+		return "The site has searched up to the alerts that it received at " + output.Stamp(t.SearchedTo) +
+			". It has not sorted or counted the others.\n"
 	case t.Indexing:
 		return "The site is indexing the alerts from before its upgrade. In these, it has found only equal values.\n"
 	case t.More:
