@@ -81,7 +81,10 @@ func (b *Backup) read(ctx context.Context, database io.Writer, bar *output.Progr
 	r := tar.NewReader(plain)
 	if h, err := r.Next(); err != nil || h.Name != manifestName ||
 		json.NewDecoder(io.LimitReader(r, maxFile)).Decode(&b.Manifest) != nil || !b.Site.Valid() {
-		return errors.Join(foreign, ctx.Err())
+		if _, err := io.Copy(io.Discard, plain); err != nil && !errors.Is(err, io.EOF) { // damage can show this early
+			return b.damaged(ctx, err)
+		}
+		return foreign
 	}
 	if b.Format != format {
 		return b.tooNew()
@@ -89,6 +92,11 @@ func (b *Backup) read(ctx context.Context, database io.Writer, bar *output.Progr
 	if err = b.readEntries(r, database); err == nil {
 		_, err = io.Copy(io.Discard, plain) // the checksum is at the end
 	}
+	return b.damaged(ctx, err)
+}
+
+// damaged explains an error of the content of the file. It returns other errors, and nil, as they are.
+func (b *Backup) damaged(ctx context.Context, err error) error {
 	if _, inFile := errors.AsType[*os.PathError](err); inFile || err == nil || ctx.Err() != nil {
 		return err
 	}
