@@ -144,12 +144,12 @@ func pagesOfWordsDoNotDependOnTheirPlan(t *testing.T, f dbtest.Fixture) {
 		a := dbtest.Received(t, fmt.Sprint(i))
 		a.Description, a.CreatedAt = "routine", dbtest.After(time.Duration(i)*time.Second)
 		a.Severity = federation.Severities()[1+random.IntN(3)]
-		switch isEarly := i < 500; {
+		switch isEarly, draw := i < 500, random.IntN(12); {
 		case i > 100 && i < 120:
 			a.Description = "mimikatz"
-		case isEarly && random.IntN(12) == 0:
+		case isEarly && draw == 0:
 			a.Description = "over rdp"
-		case isEarly && random.IntN(12) == 0:
+		case isEarly && draw == 1:
 			a.AffectedAssets = []string{"rdp-gw.corp"}
 		}
 		all[i] = a
