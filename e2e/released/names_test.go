@@ -29,6 +29,12 @@ var promisedNames = []string{
 // "shared/ask.Page.Skip". Empty the list after a release.
 var deliberateNameChanges = changes{}
 
+// publishedPackages has the internal packages of the newest release whose types the client exposes, each with the package
+// that has these types now. No program could import them, so they need no alias. Empty the list after a release.
+var publishedPackages = map[string]string{
+	"internal/admin": "shared/ask", "internal/people": "shared/access", "internal/role": "shared/access",
+}
+
 func TestPromisedNamesStayCompatible(t *testing.T) {
 	t.Parallel()
 	reportBreaks(t, nameBreaks(t, promisedNames, newest.source(t), root), deliberateNameChanges)
@@ -44,6 +50,7 @@ func nameBreaks(t *testing.T, names []string, releasedDir, currentDir string) (b
 			moveTypesBack(was, now)
 		}
 	}
+	moveInternalTypes(released)
 	promised := released.promise(names)
 	if len(promised.unknown) > 0 {
 		t.Fatalf("the released version lacks %q", promised.unknown)
@@ -89,6 +96,23 @@ func moveTypesBack(released, current *types.Package) {
 		// The second assignment replaces the alias, because apidiff does not resolve one with type parameters.
 		moved := types.NewTypeName(now.Pos(), current, name, target.Origin())
 		*target.Obj(), *now = *moved, *moved
+	}
+}
+
+// moveInternalTypes gives the released types of [publishedPackages] their present package, so that they are compared.
+func moveInternalTypes(released module) {
+	for _, importer := range released {
+		for _, from := range importer.Imports() {
+			to := released[modulePath+publishedPackages[strings.TrimPrefix(from.Path(), modulePath)]]
+			if to == nil {
+				continue
+			}
+			for _, o := range exportedOf(from) {
+				if name, isType := o.(*types.TypeName); isType {
+					*name = *types.NewTypeName(name.Pos(), to, name.Name(), name.Type())
+				}
+			}
+		}
 	}
 }
 
