@@ -90,6 +90,8 @@ func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	a.Stop()
 	a.Run("restore", backup)
 	a.Serve()
+	// The open page goes to the sign-in by itself, which would abort a navigation of the test.
+	p.Await("the restore has ended the session", `document.body.innerText.includes('Your session has ended')`)
 	open(link, "was used")
 	a.prints(`ana admin password .* ben analyst needs a new link`, "people")
 }
