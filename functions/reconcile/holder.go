@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
+	"github.com/auroramesh/auroramesh/internal/sharing/digest"
 	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -51,7 +52,7 @@ func (r reconciler) signedDigests(ctx context.Context, q lostsite.Query) (federa
 	}
 	digests := federation.Digests{}
 	return digests, r.store.EachSigned(ctx, selected, q.Span, func(h federation.Held) bool {
-		digests.Add(h)
+		digest.Add(digests, h)
 		return true
 	})
 }

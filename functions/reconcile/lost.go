@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/digest"
 	"github.com/auroramesh/auroramesh/internal/store/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -181,8 +182,8 @@ func (r reconciler) fetchLost(ctx context.Context, holder federation.SiteID, q l
 	}
 	whole := q.Span
 	f := fetcher{reconciler: r, holder: holder, retracted: retracted}
-	for _, hour := range slices.Backward(there.Differ(here)) {
-		if q.Span = federation.HourSpan(hour, whole.After.At, whole.Until); there[hour].Count > 0 && err == nil {
+	for _, hour := range slices.Backward(digest.Differ(there, here)) {
+		if q.Span = digest.HourSpan(hour, whole.After.At, whole.Until); there[hour].Count > 0 && err == nil {
 			err = f.fetchSpan(ctx, q)
 		}
 	}
@@ -205,7 +206,7 @@ func (r reconciler) digestLost(ctx context.Context, q lostsite.Query) (federatio
 	own, digests, retracted := r.bus.Site().ID, federation.Digests{}, map[string]int{}
 	selected := audiencedb.SignedQuery{Own: own, Origin: q.Origin, Peer: own, OnlyRetractions: true}
 	err := r.store.EachSigned(ctx, selected, q.Span, func(h federation.Held) bool {
-		digests.Add(h)
+		digest.Add(digests, h)
 		retracted[h.ID] = h.Version
 		return true
 	})
@@ -214,7 +215,7 @@ func (r reconciler) digestLost(ctx context.Context, q lostsite.Query) (federatio
 	}
 	return digests, retracted, r.store.EachReceived(ctx, q.Origin, q.Span, 0, func(h federation.Held) {
 		if h.Version > retracted[h.ID] {
-			digests.Add(h)
+			digest.Add(digests, h)
 		}
 	})
 }

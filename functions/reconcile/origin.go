@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
+	"github.com/auroramesh/auroramesh/internal/sharing/digest"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -115,10 +116,10 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 	withheld := map[int64]bool{} // by hour
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
 		if a.Withheld() {
-			withheld[federation.HourOf(a.CreatedAt)] = true
+			withheld[digest.HourOf(a.CreatedAt)] = true
 		}
 		if to.gate.WithoutHold().Admits(a).Admitted {
-			shared.Add(a.Held())
+			digest.Add(shared, a.Held())
 			if !a.Withheld() {
 				answer.Compared++
 			}
@@ -127,8 +128,8 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 	if err != nil {
 		return ask.DigestAnswer{}, err
 	}
-	first := federation.HourOf(from)
-	answer.Hours = slices.DeleteFunc(shared.Differ(q.Digests), func(hour int64) bool { return hour < first })
+	first := digest.HourOf(from)
+	answer.Hours = slices.DeleteFunc(digest.Differ(shared, q.Digests), func(hour int64) bool { return hour < first })
 	if answer.IsRecovering {
 		if answer.Hours, err = r.withLostHours(ctx, answer, withheld); err != nil {
 			return ask.DigestAnswer{}, err
@@ -149,8 +150,8 @@ func (r reconciler) withLostHours(ctx context.Context, answer ask.DigestAnswer,
 		return nil, err
 	}
 	hours := slices.AppendSeq(answer.Hours, maps.Keys(withheld))
-	last := min(federation.HourOf(lost.NoticedAt), federation.HourOf(answer.Until))
-	for hour := federation.HourOf(later(lost.From, answer.From)); hour <= last; hour++ {
+	last := min(digest.HourOf(lost.NoticedAt), digest.HourOf(answer.Until))
+	for hour := digest.HourOf(later(lost.From, answer.From)); hour <= last; hour++ {
 		hours = append(hours, hour)
 	}
 	slices.Sort(hours)
@@ -196,7 +197,7 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	for i, h := range q.Page.Held {
 		q.Page.Held[i].Refused = slices.Contains(q.Refused, h.ID)
 	}
-	diff := federation.Compare(page, q.Page)
+	diff := digest.Compare(page, q.Page)
 	missing := len(diff.Missing)
 	if to.gate.IsForOlderPeer() { // a retraction that it has missed must not wait for its upgrade
 		diff.Missing = slices.DeleteFunc(diff.Missing, func(h federation.Held) bool { return isHeld[h.ID] })
@@ -217,7 +218,7 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 }
 
 // recordExcluded stores and returns the IDs of those alerts of a peer that its gate excludes. Its input is
-// [federation.Difference.Ahead].
+// [digest.Difference.Ahead].
 func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, ahead []federation.Held,
 	isExcluded map[string]bool) (ids []string, err error) {
 	for _, h := range ahead {
@@ -228,7 +229,7 @@ func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, 
 	return ids, r.store.RecordExcluded(ctx, peer, ids)
 }
 
-// lostHere returns the IDs of the alerts that this site has lost. Its input is [federation.Difference.Ahead]. An alert
+// lostHere returns the IDs of the alerts that this site has lost. Its input is [digest.Difference.Ahead]. An alert
 // is lost if the database of this site does not contain it, or only in an older version. The other alerts are not lost;
 // the current gate excludes them. Neither is an erased alert lost, because no peer has anything to return.
 func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids []string, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/digest"
 	"github.com/auroramesh/auroramesh/internal/sharing/outbox/outboxtest"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
@@ -223,11 +224,11 @@ func TestCompareFindsDifferencesWithinBackfillPeriod(t *testing.T) {
 		t.Errorf("peer with a newer version, a rejected alert and one that the gate no longer admits: %+v, want b as lost", got)
 	}
 
-	digest := func(stored ...federation.Held) ask.DigestAnswer {
+	answerTo := func(stored ...federation.Held) ask.DigestAnswer {
 		t.Helper()
 		q := ask.DigestQuestion{From: time.Now().Add(-100 * time.Hour), Until: time.Now(), Digests: federation.Digests{}}
 		for _, h := range stored {
-			q.Digests.Add(h)
+			digest.Add(q.Digests, h)
 		}
 		got, err := function.Ask(t.Context(), o.peer, origin, ask.ReconcileDigest(peer), q)
 		if err != nil {
@@ -235,13 +236,13 @@ func TestCompareFindsDifferencesWithinBackfillPeriod(t *testing.T) {
 		}
 		return got
 	}
-	got := digest(a.Held(), b.Held())
+	got := answerTo(a.Held(), b.Held())
 	if got.Compared != 2 || len(got.Hours) != 0 || got.From.Before(time.Now().Add(-26*time.Hour)) {
 		t.Errorf("digests of a peer with all alerts: %+v, want no difference in the last 24 hours", got)
 	}
 	beforePeriod := federation.Held{ID: "y", Version: 1, RaisedAt: time.Now().Add(-50 * time.Hour)}
-	got = digest(a.Held(), older, beforePeriod)
-	if want := []int64{federation.HourOf(b.CreatedAt)}; !slices.Equal(got.Hours, want) {
+	got = answerTo(a.Held(), older, beforePeriod)
+	if want := []int64{digest.HourOf(b.CreatedAt)}; !slices.Equal(got.Hours, want) {
 		t.Errorf("digests of a peer with an older version: the hours %v differ, want %v", got.Hours, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/digest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -82,7 +83,7 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 		until, result.Until = answer.Until, answer.Until
 	}
 	for _, hour := range answer.Hours {
-		if err := r.compareSpan(ctx, o, federation.HourSpan(hour, result.From, until), &result); err != nil {
+		if err := r.compareSpan(ctx, o, digest.HourSpan(hour, result.From, until), &result); err != nil {
 			return err
 		}
 	}
@@ -122,7 +123,7 @@ func (r reconciler) digestReceived(ctx context.Context, origin federation.SiteID
 	digests, result, seen := federation.Digests{}, federation.Reconciliation{Until: until}, map[string]bool{}
 	span := federation.Span{After: federation.Mark{At: from}, Until: until}
 	err := r.store.EachReceived(ctx, origin, span, 0, func(h federation.Held) {
-		digests.Add(h)
+		digest.Add(digests, h)
 		switch {
 		case h.Refused:
 			result.Refused++
