@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/kit/natsreload"
+	"github.com/auroramesh/auroramesh/internal/mesh/relaymode"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -220,7 +221,7 @@ func (a admitter) readPeers(ctx context.Context,
 	if gates.Default.Hold == federation.HoldUnchecked {
 		return nil, nil, errUnchecked
 	}
-	mesh := federation.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: a.now(), Patience: a.primaryTimeout}
+	mesh := relaymode.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: a.now(), Patience: a.primaryTimeout}
 	alerts, err := a.bus.JetStream().Stream(ctx, subject.AlertStream(a.bus.Site().ID))
 	if err != nil {
 		return nil, nil, fmt.Errorf("opening the stream of shared alerts: %w", err)

@@ -1,9 +1,6 @@
 package federation
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // Exchange is the mode in which a site exchanges alerts with its peers.
 type Exchange string
@@ -25,89 +22,6 @@ func (e Exchange) OrDefault() Exchange {
 		return ExchangeDirect
 	}
 	return e
-}
-
-// Mesh holds the data with which a site decides whether alerts go to a peer directly or through the primary.
-type Mesh struct {
-	Own Identity
-	// Sites are all known sites. The local site may be missing.
-	Sites []Site
-	// Gates are the outbound gates.
-	Gates Gates
-	// At is the time of the decision. Patience is how long relay mode continues after the primary has announced its
-	// shutdown, so that a restart of the primary does not change the routes.
-	At       time.Time
-	Patience time.Duration
-}
-
-// Hub returns the primary. ok is false if the local site is the primary, and if the mesh has no primary or several.
-func (m Mesh) Hub() (primary Site, ok bool) {
-	if m.Own.Tier == Primary {
-		return Site{}, false
-	}
-	for _, s := range m.Sites {
-		if s.ID == m.Own.ID || s.Tier != Primary {
-			continue
-		}
-		if ok {
-			return Site{}, false
-		}
-		primary, ok = s, true
-	}
-	return primary, ok
-}
-
-// isGone reports whether the primary is offline. After an announced shutdown, the primary counts as offline only when
-// Patience has passed.
-func (m Mesh) isGone(primary Site) bool {
-	if primary.Status != Offline {
-		return false
-	}
-	announced := primary.Reason == Leaving && primary.LastHeartbeatAt != nil
-	return !announced || m.At.Sub(*primary.LastHeartbeatAt) >= m.Patience
-}
-
-// Relayed reports whether the primary forwards the alerts of the local site to a peer. The conditions are:
-//
-//   - The local site, the peer and the primary are in relay mode.
-//   - The primary is not offline and says that it forwards alerts for both sites.
-//   - The local site has no outbound gate of its own for the peer or the primary.
-//   - The default gate needs no copy for each peer, because the primary makes none.
-//
-// Otherwise the peer pulls from the local site. For the peer's alerts, the peer decides by its own gates.
-func (m Mesh) Relayed(peer SiteID) bool {
-	primary, ok := m.Hub()
-	if !ok || m.isGone(primary) || peer == primary.ID || peer == m.Own.ID {
-		return false
-	}
-	if m.Own.Exchange != ExchangeHub || primary.Exchange != ExchangeHub {
-		return false
-	}
-	if !slices.Contains(primary.PassesFor, m.Own.ID) || !slices.Contains(primary.PassesFor, peer) {
-		return false
-	}
-	if !m.Gates.AllowRelay(primary.ID) || !m.Gates.AllowRelay(peer) {
-		return false
-	}
-	return slices.ContainsFunc(m.Sites, func(s Site) bool { return s.ID == peer && s.Exchange == ExchangeHub })
-}
-
-// Forwards reports whether the local site, as the primary, forwards alerts from and to a peer.
-func (m Mesh) Forwards(peer SiteID) bool {
-	if m.Own.Tier != Primary || m.Own.Exchange != ExchangeHub || m.Gates.For(peer).IsForOlderPeer() {
-		return false
-	}
-	found := false
-	for _, s := range m.Sites {
-		switch {
-		case s.ID == m.Own.ID:
-		case s.Tier == Primary: // with two primaries neither forwards
-			return false
-		case s.ID == peer:
-			found = s.Exchange == ExchangeHub
-		}
-	}
-	return found
 }
 
 // Own reports whether the peer has a gate that differs from the default gate.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/relaymode"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -28,7 +29,7 @@ func (p *probe) exchange(ctx context.Context) ([]problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := federation.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: p.Now(),
+	m := relaymode.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: p.Now(),
 		Patience: p.Settings.Thresholds().Degraded}
 	for _, s := range m.Sites {
 		running := s.LastHeartbeatAt != nil && p.Now().Sub(*s.LastHeartbeatAt) < p.Settings.Thresholds().Down
@@ -48,7 +49,7 @@ func (p *probe) exchange(ctx context.Context) ([]problem, error) {
 }
 
 // primaries returns the IDs of all other sites with the tier primary.
-func primaries(m federation.Mesh) []string {
+func primaries(m relaymode.Mesh) []string {
 	var all []string
 	for _, s := range m.Sites {
 		if s.ID != m.Own.ID && s.Tier == federation.Primary {
@@ -65,7 +66,7 @@ const (
 )
 
 // otherPrimaries reports all other primaries. If there are any, no primary forwards alerts.
-func otherPrimaries(m federation.Mesh) []problem {
+func otherPrimaries(m relaymode.Mesh) []problem {
 	others := primaries(m)
 	if len(others) == 0 {
 		return nil
@@ -75,7 +76,7 @@ func otherPrimaries(m federation.Mesh) []problem {
 
 // notRelayed reports the reason if the primary does not forward the alerts of this secondary. It does not report an
 // offline or older primary, or a site without peers, because other checks report them.
-func notRelayed(m federation.Mesh) []problem {
+func notRelayed(m relaymode.Mesh) []problem {
 	hub, ok := m.Hub()
 	switch all := primaries(m); {
 	case len(all) > 1:

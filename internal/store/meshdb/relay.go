@@ -6,6 +6,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/relaymode"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -70,7 +71,7 @@ func (s Tables) Routes(ctx context.Context, own federation.Identity) (Routes, er
 		if err := ForwardingPeers(tx).Scan(ctx, &routes.ForwardsFor); err != nil || own.Exchange != federation.ExchangeHub {
 			return err
 		}
-		if primary, ok := (federation.Mesh{Own: own, Sites: routes.Sites}).Hub(); ok {
+		if primary, ok := (relaymode.Mesh{Own: own, Sites: routes.Sites}).Hub(); ok {
 			routes.Primary = primary.ID
 		}
 		var links []LinkRow
