@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
 	"github.com/auroramesh/auroramesh/internal/store/policydb"
@@ -147,7 +148,8 @@ func (p policy) try(ctx context.Context, files ask.PolicyFiles) (ask.TriedPolicy
 	}
 	tried := ask.TriedPolicy{
 		Number: highest + 1, Rules: rules, Replaces: inForce.Number, Files: named,
-		Changes:  append(rules.ChangesFrom(inForce.Rules, p.now()), rules.ChangedFiles(inForce.Files, named)...),
+		Changes: append(policyeffect.Changes(inForce.Rules, rules, p.now()),
+			policyeffect.ChangedFiles(rules, inForce.Files, named)...),
 		Sites:    make([]ask.TriedSite, len(sites)),
 		Warnings: append(n.warnings, sensorname.Check{Known: sensors}.Policy(rules)...),
 	}
@@ -308,7 +310,7 @@ func (p policy) changes(ctx context.Context, inForce policydb.Policy) (int64, []
 	if err != nil {
 		return 0, nil, err
 	}
-	none := inForce.Rules.ChangesFrom(federation.Policy{}, p.now())
+	none := policyeffect.Changes(federation.Policy{}, inForce.Rules, p.now())
 	before := federation.NewestPolicy(slices.DeleteFunc(entries, func(e federation.Entry) bool {
 		return e.ID == inForce.EntryID || inForce.IsReplacedBy(e)
 	}))
@@ -333,8 +335,8 @@ func (p policy) changes(ctx context.Context, inForce policydb.Policy) (int64, []
 	if err != nil { // an earlier version accepted it
 		return 0, none, nil //nolint:nilerr // see above
 	}
-	return body.Number, append(inForce.Rules.ChangesFrom(rules, p.now()),
-		inForce.Rules.ChangedFiles(body.Files, inForce.Files)...), nil
+	return body.Number, append(policyeffect.Changes(rules, inForce.Rules, p.now()),
+		policyeffect.ChangedFiles(inForce.Rules, body.Files, inForce.Files)...), nil
 }
 
 // file returns a file of the policy in force.

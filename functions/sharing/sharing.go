@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -103,7 +104,7 @@ func (s sharing) severity(ctx context.Context, n federation.NewAlert,
 	if err != nil {
 		return "", "", err
 	}
-	severity = policy.Severity(federation.NewSeverityRules(inForce.Rules.Severity), n.Alert("", s.now()))
+	severity = policyeffect.NewSeverityRules(inForce.Rules.Severity).Applied(n.Alert("", s.now()), policy.MayWiden)
 	if severity != n.Severity {
 		explanation = fmt.Sprintf("policy %d sets the severity %s; ", policy.Number, severity)
 	}

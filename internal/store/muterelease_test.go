@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -138,7 +139,7 @@ func TestAlertThatActiveRuleMatchesIsNeverReleased(t *testing.T) {
 		step := func() bool {
 			before := dbtest.Must(s.AlertsOf(ctx, ids))(t)
 			more := dbtest.Must(s.ApplyMuteRules(ctx, dbtest.Own.ID, s.Now))(t)
-			active := federation.NewMuteRules(slices.DeleteFunc(dbtest.Must(s.MuteRules(ctx))(t),
+			active := mute.Rules(slices.DeleteFunc(dbtest.Must(s.MuteRules(ctx))(t),
 				func(r federation.MuteRule) bool { return !r.Until.After(s.Now) }))
 			for id, a := range dbtest.Must(s.AlertsOf(ctx, ids))(t) {
 				if before[id].IsMuted() && !a.IsMuted() && active.Match(a) != "" {

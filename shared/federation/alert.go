@@ -179,7 +179,7 @@ type NewAlert struct {
 	// Older has the fingerprints of up to eight versions before that of Former.
 	Older []string `json:"older,omitempty"`
 	// FormerTitle, FormerAssets and FormerIOCs are the title and the further values that released versions find in the
-	// same sensor record, if they differ. Only [SeverityRules.Severity] uses them.
+	// same sensor record, if they differ. Only the severity rules of a policy use them.
 	FormerTitle  string   `json:"former_title,omitempty"`
 	FormerAssets []string `json:"former_assets,omitempty"`
 	FormerIOCs   []string `json:"former_iocs,omitempty"`

@@ -97,9 +97,3 @@ func (u Audience) Passes(s SharedAlert, published Severity) bool {
 	isAdmitted := u.gate.WithoutHold().Decide(published, s.TLP, s.Source).Admitted
 	return isAdmitted && len(u.gate.Stripped(s.IOCs.Items)) == 0
 }
-
-// isCounted reports whether the count of alerts that are not shared may include an alert with this decision. It
-// includes only those that a gate keeps back.
-func (d Decision) isCounted() bool {
-	return !d.Admitted && d.Rule != RuleTLP && d.Rule != RuleRetracted
-}

@@ -89,8 +89,8 @@ func wordsWithoutDigits(text string) []string {
 // so that the peers and a restored site know it too. An attacker who forges it only keeps an alert from being muted.
 const PossibleProxy = "possible proxy "
 
-// possibleProxies returns the assets that the description marks with [PossibleProxy].
-func (a Alert) possibleProxies() (all []string) {
+// PossibleProxies returns the assets that the description marks with [PossibleProxy].
+func (a Alert) PossibleProxies() (all []string) {
 	for _, rest := range strings.Split(a.Description, PossibleProxy)[1:] {
 		if end := strings.IndexAny(rest, ", \n"); end >= 0 {
 			rest = rest[:end]

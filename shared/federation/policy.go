@@ -44,20 +44,20 @@ type SeverityRule struct {
 	Set    Severity `json:"set"`
 }
 
-// pattern returns the fields that an alert must match.
-func (r SeverityRule) pattern() NewMuteRule {
+// Pattern returns the fields that an alert must match, as a mute rule.
+func (r SeverityRule) Pattern() NewMuteRule {
 	return NewMuteRule{Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC}
 }
 
 // Fields returns the fields of the rule that an alert must match, in a fixed order.
-func (r SeverityRule) Fields() []MuteField { return r.pattern().Fields() }
+func (r SeverityRule) Fields() []MuteField { return r.Pattern().Fields() }
 
 // Canonical returns the policy with its texts in the form in which alerts contain them.
 func (p Policy) Canonical() Policy {
 	p.Name, p.Gate = strings.TrimSpace(p.Name), p.Gate.Canonical()
 	p.Severity, p.Mute = slices.Clone(p.Severity), slices.Clone(p.Mute)
 	for i, r := range p.Severity {
-		f := r.pattern().Canonical()
+		f := r.Pattern().Canonical()
 		p.Severity[i] = SeverityRule{Source: f.Source, Title: f.Title, Asset: f.Asset, IOC: f.IOC, Set: r.Set}
 	}
 	for i, r := range p.Mute {
@@ -93,7 +93,7 @@ func (p Policy) Validate() error {
 	}
 	for i, r := range first(p.Severity, MaxPolicyRules) {
 		at := "severity[" + itoa(i) + "]"
-		add(at, r.pattern().ValidatePattern())
+		add(at, r.Pattern().ValidatePattern())
 		if !r.Set.Valid() {
 			wrong.Add(at+".set", string(r.Set), SeverityForm)
 		}
@@ -157,47 +157,6 @@ func (p Policy) ValidateEnds(now time.Time) error {
 		}
 	}
 	return wrong.Err("the policy is not valid")
-}
-
-// SeverityRules are severity rules that are compared with many alerts.
-type SeverityRules struct {
-	rules MuteRules
-	set   []Severity
-}
-
-// NewSeverityRules returns the given rules in a form that is fast to compare with alerts.
-func NewSeverityRules(rules []SeverityRule) SeverityRules {
-	patterns := make([]MuteRule, len(rules))
-	all := SeverityRules{set: make([]Severity, len(rules))}
-	for i, r := range rules {
-		patterns[i], all.set[i] = MuteRule{NewMuteRule: r.pattern()}, r.Set
-	}
-	all.rules = NewMuteRules(patterns)
-	return all
-}
-
-// Severity returns the severity of an alert according to the first rule that matches. Without such a rule, it is the
-// severity of the alert.
-//
-// The values that only released versions find in the record count if they lead to a higher severity. The alert does not
-// show them, so they never lower it. The same holds for a [PossibleProxy].
-func (r SeverityRules) Severity(a Alert) Severity {
-	shown := r.firstMatch(a, Tracking{})
-	t := a.Tracking
-	t.FormerAssets = slices.Concat(t.FormerAssets, a.possibleProxies())
-	if t.FormerTitle != "" || len(t.FormerAssets)+len(t.FormerIOCs) > 0 {
-		if former := r.firstMatch(a, t); former.Rank() > shown.Rank() {
-			return former
-		}
-	}
-	return shown
-}
-
-func (r SeverityRules) firstMatch(a Alert, former Tracking) Severity {
-	if i := r.rules.index(a, former); i >= 0 {
-		return r.set[i]
-	}
-	return a.Severity
 }
 
 // WithSeverity returns the new alert as if the sensor had reported it with the given severity.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // PolicyGate is the gate of the policy in force at a site.
@@ -22,15 +21,6 @@ func (p *PolicyGate) Default(own Gate) Gate {
 		own.MinSeverity = p.MinSeverity
 	}
 	return own
-}
-
-// Severity returns the severity that the site gives to a new alert. A rule that raises the severity applies only if the
-// policy may widen, because it can share more alerts.
-func (p PolicyGate) Severity(rules SeverityRules, a Alert) Severity {
-	if s := rules.Severity(a); p.MayWiden || s.Rank() < a.Severity.Rank() {
-		return s
-	}
-	return a.Severity
 }
 
 // appliedPolicy says which policy restricts a gate.
@@ -130,96 +120,6 @@ type PolicyEffect struct {
 	OtherSeverity int `json:"other_severity"` // those that would have another severity
 }
 
-// PolicyTrial compares the present rules of a site with those of another policy.
-type PolicyTrial struct {
-	severity    SeverityRules
-	gate        PolicyGate
-	mute        MuteRules
-	today, next Gates
-	policy      Gate
-	// replaced contains the IDs of the mute rules of the policy in force, which would end.
-	replaced []string
-	Effect   PolicyEffect
-}
-
-// NewPolicyTrial returns a trial of a policy at the given time. The parameters today and next are the outbound gates
-// without and with the policy, and replaced are the mute rules of the policy in force.
-func NewPolicyTrial(p Policy, today, next Gates, replaced []MuteRule, mayWiden bool, now time.Time) *PolicyTrial {
-	t := &PolicyTrial{severity: NewSeverityRules(p.Severity), gate: PolicyGate{MayWiden: mayWiden},
-		today: today, next: next,
-		policy: p.Gate.Over(Gate{MinSeverity: p.Gate.minSeverity(next.Default)})}
-	var rules []MuteRule
-	for i, r := range p.Mute {
-		if r.Until.After(now) {
-			rules = append(rules, MuteRule{ID: "mute " + itoa(i), NewMuteRule: r})
-		}
-	}
-	t.mute = NewMuteRules(rules)
-	for _, r := range replaced {
-		t.replaced = append(t.replaced, r.ID)
-	}
-	return t
-}
-
-// MatchNetworks sets the matcher for the networks in the mute rules; see [MuteRules.WithNetworks].
-func (t *PolicyTrial) MatchNetworks(network NetworkMatcher) { t.mute = t.mute.WithNetworks(network) }
-
-// Add counts one alert of the site, for the people of this site.
-func (t *PolicyTrial) Add(a Alert) { t.add(a, t.severity, t.mute) }
-
-// AddFor counts one alert of the site for a peer, as a search would. An alert that is not severe enough counts if
-// reportNotShared is set. It is compared with the gates but not with the rules, whose patterns could narrow down its
-// content.
-func (t *PolicyTrial) AddFor(peer Audience, a Alert, reportNotShared bool) {
-	switch seen, d := peer.See(a); {
-	case d.Admitted:
-		t.Add(seen)
-	case d.isCounted() && reportNotShared && peer.gate.isNoise(a):
-		t.add(a, SeverityRules{}, nil)
-	}
-}
-
-func (t *PolicyTrial) add(a Alert, severity SeverityRules, mute MuteRules) {
-	t.Effect.Alerts++
-	if a.SharedSeverity.Valid() { // with which the gates decided about it
-		a.Severity = a.SharedSeverity
-	}
-	wanted, applied := severity.Severity(a), t.gate.Severity(severity, a)
-	if applied != a.Severity {
-		t.Effect.OtherSeverity++
-	}
-	isMuted := mute.Match(a) != ""
-	if isMuted {
-		t.Effect.Muted++
-	}
-	if a.Withheld() {
-		return
-	}
-	if !a.IsMuted() && t.today.sharesAny(a.Severity, a) {
-		t.Effect.SharedToday++
-	}
-	switch {
-	case isMuted, a.IsMuted() && !slices.Contains(t.replaced, a.MutedBy):
-	case t.next.sharesAny(applied, a):
-		t.Effect.WithPolicy++
-	case t.policy.decide(wanted, a.TLP, a.Source).Admitted:
-		t.Effect.NotAllowed++
-	}
-}
-
-// sharesAny reports whether an alert with the given severity passes the gate of any peer.
-func (g Gates) sharesAny(s Severity, a Alert) bool {
-	if len(g.Peers) == 0 {
-		return g.Default.decide(s, a.TLP, a.Source).Admitted
-	}
-	for _, gate := range g.Peers {
-		if gate.decide(s, a.TLP, a.Source).Admitted {
-			return true
-		}
-	}
-	return false
-}
-
 // PolicyChange is a difference between two policies.
 type PolicyChange struct {
 	// Part is the field of the policy: gate, severity, mute, allow_lists or sensor_files.
@@ -227,57 +127,6 @@ type PolicyChange struct {
 	Text string `json:"text"`
 	// Removed means that the text no longer applies.
 	Removed bool `json:"removed"`
-}
-
-// ChangesFrom returns what the policy changes compared with an earlier one. Mute rules that have ended before the given
-// time are marked, because they hide nothing.
-func (p Policy) ChangesFrom(old Policy, now time.Time) []PolicyChange {
-	changes := []PolicyChange{}
-	compare := func(part string, before, after []string) {
-		known := len(changes)
-		for _, text := range after {
-			if !slices.Contains(before, text) {
-				changes = append(changes, PolicyChange{Part: part, Text: text})
-			}
-		}
-		for _, text := range before {
-			if !slices.Contains(after, text) {
-				changes = append(changes, PolicyChange{Part: part, Text: text, Removed: true})
-			}
-		}
-		if part == "severity" && len(changes) == known && !slices.Equal(before, after) {
-			// the first rule that matches decides
-			changes = append(changes, PolicyChange{Part: part, Text: "the rules have another order"})
-		}
-	}
-	muted := func(rules []NewMuteRule) (all []string) {
-		for _, r := range rules {
-			all = append(all, r.describe(now))
-		}
-		return all
-	}
-	compare("gate", old.Gate.Describe(), p.Gate.Describe())
-	compare("severity", describeAll(old.Severity), describeAll(p.Severity))
-	compare("mute", muted(old.Mute), muted(p.Mute))
-	compare("allow_lists", old.AllowLists, p.AllowLists)
-	compare("sensor_files", old.SensorFiles, p.SensorFiles)
-	return changes
-}
-
-// ChangedFiles returns a change for each allow list and each sensor file that an earlier policy had with other content.
-// The parameters are the files of both policies.
-func (p Policy) ChangedFiles(old, files []PolicyFile) (changes []PolicyChange) {
-	for _, f := range files {
-		part := "sensor_files"
-		if slices.Contains(p.AllowLists, f.Path) {
-			part = "allow_lists"
-		}
-		isChanged := func(o PolicyFile) bool { return o.Path == f.Path && o.SHA256 != f.SHA256 }
-		if f.Path != PolicyRulesFile && slices.ContainsFunc(old, isChanged) {
-			changes = append(changes, PolicyChange{Part: part, Text: f.Path + " has new content"})
-		}
-	}
-	return changes
 }
 
 // Describe returns a phrase for each rule of the gate, for example "source lab is excluded".
@@ -295,32 +144,4 @@ func (s GateSetting) Describe() (all []string) {
 		all = append(all, "IOCs of the type "+string(t)+" are removed")
 	}
 	return all
-}
-
-func describeAll(rules []SeverityRule) (all []string) {
-	for _, r := range rules {
-		all = append(all, r.describe())
-	}
-	return all
-}
-
-func describeFields(fields []MuteField) string {
-	all := make([]string, len(fields))
-	for i, f := range fields {
-		all[i] = f.Name + " " + f.Pattern
-	}
-	return strings.Join(all, ", ")
-}
-
-func (r SeverityRule) describe() string { return describeFields(r.Fields()) + " is " + string(r.Set) }
-
-func (n NewMuteRule) describe(now time.Time) string {
-	end := " until "
-	if !n.Until.After(now) {
-		end = " has ended on "
-	}
-	if n.HasLimit() {
-		end = ", up to the severity " + string(n.MaxSeverity) + "," + end
-	}
-	return describeFields(n.Fields()) + end + n.Until.Format("2 Jan 2006") + " (" + n.Reason + ")"
 }

@@ -159,7 +159,7 @@ func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Fo
 		switch seen, d := PeerAudience(g).See(a); {
 		case d.Admitted:
 			admitted = append(admitted, seen)
-		case d.isCounted() && g.isNoise(a):
+		case g.CountsAsNotShared(a, d):
 			notShared++
 		}
 	}
@@ -171,8 +171,12 @@ func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Fo
 	return f
 }
 
-// isNoise reports whether an alert is not severe enough for the gate, and is from a sensor that the gate admits.
-func (g Gate) isNoise(a Alert) bool {
+// CountsAsNotShared reports whether the count of alerts that are not shared may include an alert, given the decision of
+// [Audience.See]. It includes only those that are not severe enough for the gate, from a sensor that the gate admits.
+func (g Gate) CountsAsNotShared(a Alert, d Decision) bool {
+	if d.Admitted || d.Rule == RuleTLP || d.Rule == RuleRetracted {
+		return false
+	}
 	isSensorAdmitted := g.decide(Critical, TLPClear, a.Source).Rule != RuleSource
 	severity := a.Severity
 	if a.SharedSeverity.Valid() {

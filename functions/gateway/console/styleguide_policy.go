@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -28,7 +29,7 @@ func (k *Console) guidePolicy() guideSection {
 		SiteID: own, Publisher: own, Problem: "policy 15 is not applied: resolvers.txt: no reachable site has the file",
 		Policy: &ask.PolicyInForce{Number: 14, Person: "Ana", PublishedAt: guideTime, Rules: rules,
 			Files:    []federation.PolicyFile{{Path: "policy.yaml", Size: 512}},
-			Replaces: 13, Changes: rules.ChangesFrom(federation.Policy{}, guideTime)},
+			Replaces: 13, Changes: policyeffect.Changes(federation.Policy{}, rules, guideTime)},
 		Sites: []federation.SitePolicy{
 			site(own, k.Site.Name, 14, own), stricter, away, site("site-03", "Site 3", 3, "site-01"), old,
 		},
@@ -42,7 +43,7 @@ func (k *Console) guidePolicy() guideSection {
 		SiteID: own, Publisher: own, Sites: []federation.SitePolicy{site(own, k.Site.Name, 0, own)},
 	})
 	tried := ask.TriedPolicy{Number: 15, Replaces: 14, Rules: rules,
-		Changes: rules.ChangesFrom(federation.Policy{AllowLists: []string{"resolvers.txt"}}, guideTime),
+		Changes: policyeffect.Changes(federation.Policy{AllowLists: []string{"resolvers.txt"}}, rules, guideTime),
 		Sites: []ask.TriedSite{{Site: own, State: federation.SearchComplete, PolicyEffect: federation.PolicyEffect{
 			Alerts: 10_000, SharedToday: 212, WithPolicy: 198, NotAllowed: 29, Muted: 35, OtherSeverity: 120,
 		}}}}

@@ -1,4 +1,4 @@
-// Package mute lets a network in a mute rule match as it does in a query.
+// Package mute compares alerts with mute rules. A network in a rule matches as it does in a query.
 //
 // Up to version 0.5.0, a network in a rule is a text that matches no address. Such a rule must not begin to hide
 // alerts, so only the rules with [federation.NewMuteRule.Networks] match addresses.
@@ -8,32 +8,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alert/match"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
-
-// Rules returns mute rules in the form in which a site compares them with alerts.
-func Rules(rules []federation.MuteRule) federation.MuteRules {
-	return federation.NewMuteRules(rules).WithNetworks(Network)
-}
-
-// Network is the [federation.NetworkMatcher] of queries.
-func Network(text string) (contains func(value string) bool) {
-	q, err := match.Read(text, false)
-	if err != nil || q.Type != federation.IP || !strings.Contains(text, "/") {
-		return nil
-	}
-	var set match.Set // unlike the question, it parses the network only once
-	set.Add(text, q)
-	return func(value string) bool { return len(set.Find(string(federation.IP), value)) > 0 }
-}
 
 // networkOf returns a network that a rule names, or an empty string.
 func networkOf(n federation.NewMuteRule) string {
 	for _, text := range []string{n.Asset, n.IOC} {
-		if Network(text) != nil {
+		if readNetwork(text) != nil {
 			return text
 		}
 	}
@@ -87,7 +69,7 @@ var networkForm = regexp.MustCompile(`^([0-9.]+|[0-9a-fA-F]*:[0-9a-fA-F:]+)/[0-9
 // Warning returns a warning if a stored rule names a network and does not match its addresses, or an empty string.
 func Warning(r federation.MuteRule) string {
 	for _, text := range []string{r.Asset, r.IOC} {
-		if networkForm.MatchString(text) && Network(text) == nil {
+		if networkForm.MatchString(text) && readNetwork(text) == nil {
 			return fmt.Sprintf("%s is no valid network, so its mute rule matches no address: use one such as 10.9.0.0/24", text)
 		}
 	}

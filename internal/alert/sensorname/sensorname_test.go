@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/alert/query"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -46,7 +47,7 @@ func TestUnknownNameInGateGetsProbableOne(t *testing.T) {
 func TestMuteRuleGetsWarningExactlyIfItCannotMatch(t *testing.T) {
 	for _, typed := range []string{"suricata", "SURI*", "*cat*", "suri", "ids", "s*x"} {
 		rule := federation.NewMuteRule{Source: typed}
-		rules := federation.NewMuteRules([]federation.MuteRule{{ID: "1", NewMuteRule: rule}})
+		rules := mute.Rules([]federation.MuteRule{{ID: "1", NewMuteRule: rule}})
 		matches := rules.Match(federation.Alert{Source: "suricata"}) != ""
 		if warning := check.Mute(rule); (warning == "") != matches {
 			t.Errorf("%s: matches is %t, and the warning %q", typed, matches, warning)

@@ -12,6 +12,8 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/alert/mute"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -190,11 +192,11 @@ func TestFormerValuesOnlyRaiseSeverity(t *testing.T) {
 		{logon, federation.NewMuteRule{Asset: "203.0.113.5"}, false, true},
 		{logon, federation.NewMuteRule{Title: "Test*"}, false, false},
 	} {
-		rules := federation.NewMuteRules([]federation.MuteRule{{ID: "rule", NewMuteRule: c.rule}})
+		rules := mute.Rules([]federation.MuteRule{{ID: "rule", NewMuteRule: c.rule}})
 		a := onlyRecord(t, c.record).Alert.Alert("", time.Time{}).WithSeverity(federation.Medium)
 		sets := func(s federation.Severity, later ...federation.SeverityRule) bool {
 			rule := federation.SeverityRule{Source: c.rule.Source, Title: c.rule.Title, Asset: c.rule.Asset, IOC: c.rule.IOC, Set: s}
-			return federation.NewSeverityRules(append([]federation.SeverityRule{rule}, later...)).Severity(a) == s
+			return policyeffect.NewSeverityRules(append([]federation.SeverityRule{rule}, later...)).Severity(a) == s
 		}
 		lowest := federation.SeverityRule{Source: a.Source, Set: federation.Info}
 		got := [...]bool{rules.Match(a) != "", sets(federation.Low), sets(federation.High), sets(federation.Low, lowest)}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/alert/mute"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -75,12 +77,12 @@ func TestRuleForPossibleProxyOnlyRaisesSeverity(t *testing.T) {
 		for asset, isHidden := range map[string]bool{"10.1.0.9": false, "10.1.0.7": true} {
 			for origin, a := range map[federation.SiteID]federation.Alert{"": local, "london": received} {
 				rule := federation.MuteRule{ID: "rule", NewMuteRule: federation.NewMuteRule{Asset: asset, Origin: origin}}
-				if got := federation.NewMuteRules([]federation.MuteRule{rule}).Match(a) != ""; got != isHidden {
+				if got := mute.Rules([]federation.MuteRule{rule}).Match(a) != ""; got != isHidden {
 					t.Errorf("%s: the rule for %s of %q matches: %t", record, asset, origin, got)
 				}
 			}
 			sets := func(s federation.Severity) bool {
-				return federation.NewSeverityRules([]federation.SeverityRule{{Asset: asset, Set: s}}).Severity(local) == s
+				return policyeffect.NewSeverityRules([]federation.SeverityRule{{Asset: asset, Set: s}}).Severity(local) == s
 			}
 			if sets(federation.Info) != isHidden || !sets(federation.Critical) {
 				t.Errorf("%s: a rule for %s lowers: %t, raises: %t", record, asset, sets(federation.Info), sets(federation.Critical))

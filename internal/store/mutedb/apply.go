@@ -92,7 +92,7 @@ func (s Tables) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 }
 
 // muteAll returns the rows of those alerts that are still open and match a rule, after muting them.
-func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.MuteRules,
+func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule mute.Matcher,
 	at time.Time) (muted []alertdb.Row, err error) {
 	if len(ids) == 0 {
 		return nil, nil

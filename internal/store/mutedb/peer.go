@@ -94,7 +94,7 @@ func CountReceived(ctx context.Context, p *sqldb.Pipe, hidden map[string]int) er
 // peersWithMatches returns the peers whose newest open alerts would match a rule that named them.
 func (s Tables) peersWithMatches(ctx context.Context, n federation.NewMuteRule) ([]federation.SiteID, error) {
 	var peers []federation.SiteID
-	rules := map[federation.SiteID]federation.MuteRules{}
+	rules := map[federation.SiteID]mute.Matcher{}
 	_, err := listdb.Each(ctx, s.db, bun.SafeQuery("origin_site IS NOT NULL"), federation.Cursor{},
 		s.db.SearchLimits.Counted, isVisible, func(a federation.Alert) {
 			n.Origin = a.Origin.SiteID

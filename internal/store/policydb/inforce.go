@@ -7,6 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -31,7 +32,7 @@ func (s Tables) Publisher() federation.SiteID { return s.inForce.publisher }
 type Rules struct {
 	key      string // see rulesKey
 	gate     federation.PolicyGate
-	severity federation.SeverityRules
+	severity policyeffect.SeverityRules
 }
 
 // rulesKey is the SQL expression whose value changes whenever the rules of the policy in force change.
@@ -55,7 +56,7 @@ func (f *InForce) AddQuery(p *sqldb.Pipe) **Rules {
 		if *rules = known; key != known.key {
 			*rules = &Rules{
 				key, federation.PolicyGate{Number: row.Number, GateSetting: row.Rules.V.Gate, MayWiden: f.mayWiden},
-				federation.NewSeverityRules(row.Rules.V.Severity),
+				policyeffect.NewSeverityRules(row.Rules.V.Severity),
 			}
 			f.last.Store(*rules)
 		}
@@ -84,5 +85,5 @@ func (r *Rules) Gate() *federation.PolicyGate {
 
 // Rate returns the severity that the policy gives to an alert.
 func (r *Rules) Rate(a federation.Alert) federation.Severity {
-	return r.gate.Severity(r.severity, a)
+	return r.severity.Applied(a, r.gate.MayWiden)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
+	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/internal/sitelog/logrules"
 	"github.com/auroramesh/auroramesh/internal/store/listdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
@@ -285,21 +286,21 @@ func (s Tables) DeletePolicy(ctx context.Context, entryID, problem string) error
 // parameter def is the default gate of the site.
 func (s Tables) TryPolicy(ctx context.Context, own federation.SiteID, def federation.Gate, p federation.Policy,
 	at time.Time) (federation.PolicyEffect, error) {
-	return s.tryPolicy(ctx, own, def, p, at, func(t *federation.PolicyTrial, _ federation.Gates, a federation.Alert) {
+	return s.tryPolicy(ctx, own, def, p, at, func(t *policyeffect.Trial, _ federation.Gates, a federation.Alert) {
 		t.Add(a)
 	})
 }
 
-// TryPolicyFor is [Tables.TryPolicy] for a peer: see [federation.PolicyTrial.AddFor].
+// TryPolicyFor is [Tables.TryPolicy] for a peer: see [policyeffect.Trial.AddFor].
 func (s Tables) TryPolicyFor(ctx context.Context, own, peer federation.SiteID, def federation.Gate,
 	reportNotShared bool, p federation.Policy, at time.Time) (federation.PolicyEffect, error) {
-	return s.tryPolicy(ctx, own, def, p, at, func(t *federation.PolicyTrial, today federation.Gates, a federation.Alert) {
-		t.AddFor(federation.PeerAudience(today.For(peer)), a, reportNotShared)
+	return s.tryPolicy(ctx, own, def, p, at, func(t *policyeffect.Trial, today federation.Gates, a federation.Alert) {
+		t.AddFor(today.For(peer), a, reportNotShared)
 	})
 }
 
 func (s Tables) tryPolicy(ctx context.Context, own federation.SiteID, def federation.Gate, p federation.Policy,
-	at time.Time, add func(*federation.PolicyTrial, federation.Gates, federation.Alert)) (federation.PolicyEffect, error) {
+	at time.Time, add func(*policyeffect.Trial, federation.Gates, federation.Alert)) (federation.PolicyEffect, error) {
 	if s.inForce.publisher == "" {
 		return federation.PolicyEffect{}, fault.New(fault.Conflict, "%s applies no policy", own)
 	}
@@ -326,8 +327,7 @@ func (s Tables) tryPolicy(ctx context.Context, own federation.SiteID, def federa
 	gate := federation.PolicyGate{GateSetting: p.Gate, MayWiden: s.inForce.mayWiden}
 	today, next := GatesIn(*rows, federation.Outbound, def, (*inForce).Gate()),
 		GatesIn(*rows, federation.Outbound, def, &gate)
-	trial := federation.NewPolicyTrial(p, today, next, replaced, s.inForce.mayWiden, at)
-	trial.MatchNetworks(mute.Network)
+	trial := policyeffect.NewTrial(p, today, next, replaced, s.inForce.mayWiden, at)
 	remaining := mute.Rules(local)
 	_, err = listdb.EachLocal(ctx, s.db, federation.Cursor{}, s.db.SearchLimits.Tried, "1 = 1", func(a federation.Alert) {
 		if a.IsMuted() { // as in returnMuted
