@@ -372,7 +372,7 @@ func (n NewAlert) Alert(id string, at time.Time) Alert {
 	a.DedupHash = hash("alert", a.ID)
 	a.MatchKey, a.Tracking.IsIOC = matchKey(a)
 	a.MatchKey += n.Inner.key()
-	a.Tracking.noteInnerIncident(n.Inner)
+	a.Tracking.NoteInnerIncident(n.Inner)
 	a.Tracking.Open, a.Tracking.Reported = 1, a.Severity
 	a.Tracking.FormerTitle, a.Tracking.FormerAssets, a.Tracking.FormerIOCs = n.FormerTitle, n.FormerAssets, n.FormerIOCs
 	a.updateSharedSeverity()

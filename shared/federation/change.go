@@ -155,13 +155,13 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 	}
 	a.UpdatedAt = at
 	if p.Edits() {
-		a.noteSeverity(was, at)
+		a.NoteSeverity(was, at)
 	}
 	if p.Edits() && p.TLP == "" { // the editor has seen the alert, but a label can come from a sensor
 		a.Tracking.RoseAt = time.Time{}
 	}
 	if a.Origin == nil {
-		a.noteChangedFields(&was, at)
+		a.NoteChangedFields(&was, at)
 	}
 	if a.Origin == nil && (!was.Withheld() || !a.Withheld()) {
 		a.Version = a.nextVersion(at)
@@ -295,7 +295,7 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	a.ClosedAt, a.Attention, a.Audience = was.ClosedAt, was.Attention, next.Audience
 	a.Version, a.Retraction, a.UpdatedAt, a.OriginMAC = next.Version, next.Retraction, next.UpdatedAt, next.OriginMAC
 	a = a.without(a.Erased)
-	a.noteSeverity(was, next.UpdatedAt)
+	a.NoteSeverity(was, next.UpdatedAt)
 	switch {
 	case a.Retraction != nil, a.Erased == EraseAlert:
 		a.Attention = nil
@@ -329,4 +329,22 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 func (a Alert) isAlike(b Alert) bool {
 	return a.Title == b.Title && a.Severity == b.Severity && a.AssetsTotal == b.AssetsTotal &&
 		slices.Equal(a.AffectedAssets, b.AffectedAssets) && slices.Equal(a.IOCs, b.IOCs)
+}
+
+// IsEdited reports whether a person has set the field with the given JSON name.
+func (a *Alert) IsEdited(field string) bool { return slices.Contains(a.Tracking.Edited, field) }
+
+// AddAssets adds those of the given assets that the alert does not have yet, and returns them.
+func (a *Alert) AddAssets(assets []string, hasAsset func(string) bool) (added []string) {
+	for _, asset := range assets {
+		if hasAsset(asset) || slices.Contains(added, asset) || slices.Contains(a.Tracking.Removed, asset) {
+			continue
+		}
+		added = append(added, asset)
+		a.AssetsTotal++
+		if len(a.AffectedAssets) < MaxAssets {
+			a.AffectedAssets = append(slices.Clip(a.AffectedAssets), asset)
+		}
+	}
+	return added
 }

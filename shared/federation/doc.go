@@ -1,5 +1,6 @@
-// Package federation is the domain model: sites, links, alerts, gossip and the rules that apply to them. It does no
-// I/O, reads no clock (callers pass the current time) and imports only the error type of the mesh.
+// Package federation is the domain model: the types of sites, links, alerts and gossip, with their validation and the
+// changes that keep them consistent. It does no I/O, and reads no clock (callers pass the current time). Rules that
+// only a site applies, such as matching mute rules or adding a record to an alert, are with their concepts in internal.
 //
 // The whole project uses these terms:
 //

@@ -216,7 +216,7 @@ func (a Alert) Erase(target ErasureTarget, at, shareAt time.Time) Alert {
 	if a.Origin == nil {
 		a = a.Postpone(shareAt)
 		if target == EraseAlert && a.SharedSeverity.Valid() && a.Retraction.HasOwnReason() { // the peers have the reason
-			a.scheduleShare(shareAt.UTC().Truncate(time.Microsecond))
+			a.ScheduleShare(shareAt.UTC().Truncate(time.Microsecond))
 		}
 	}
 	a.Erased, a.UpdatedAt = target, at

@@ -3,7 +3,6 @@ package federation_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -45,23 +44,6 @@ func TestResultMayBeEmptyOrHaveNumbers(t *testing.T) {
 	r, err := f.ParseResult(about, []byte(`{"fields":{"score": 12 ,"vip":true},"report":{"a":1}}`))
 	if err != nil || r.Fields["score"] != "12" || r.Fields["vip"] != "true" || r.Report != `{"a":1}` {
 		t.Errorf("got %+v, %v", r, err)
-	}
-}
-
-func TestSeverityOfFunctionOutlastsFurtherRecords(t *testing.T) {
-	n, at := federation.NewAlert{Title: "Scan", Severity: federation.High, Source: "ids"}, time.Unix(1e9, 0)
-	record, err := n.Record("1", at)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := record.ApplyTriage(federation.FunctionResult{Severity: federation.Low}, at)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, _ = a.AddRecord(record, federation.Finding{}, func(string) bool { return true }, at)
-	if r, skipped := (federation.FunctionResult{Severity: federation.Info}).WithoutDecided("a", a, nil); a.Severity != federation.Low ||
-		r.Severity != federation.Info {
-		t.Errorf("the severity is %s, and the next result skips %v", a.Severity, skipped)
 	}
 }
 

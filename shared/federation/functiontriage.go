@@ -80,7 +80,7 @@ func (a Alert) ApplyTriage(r FunctionResult, at time.Time) (Alert, error) {
 	if err != nil || reflect.DeepEqual(after, a) {
 		return a, err
 	}
-	after.noteSeverity(a, after.UpdatedAt)
+	after.NoteSeverity(a, after.UpdatedAt)
 	after.Tracking.Edited = a.Tracking.Edited
 	after.Tracking.IsRated = a.Tracking.IsRated || r.Severity != ""
 	return after, nil

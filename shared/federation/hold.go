@@ -115,7 +115,7 @@ func (g Gate) WithoutHold() Gate {
 // Postpone returns a local alert whose next version is shared when the site resumes, by the gates of that moment.
 func (a Alert) Postpone(at time.Time) Alert {
 	if a.SharedSeverity.Valid() && !a.Withheld() {
-		a.scheduleShare(at.UTC().Truncate(time.Microsecond))
+		a.ScheduleShare(at.UTC().Truncate(time.Microsecond))
 	}
 	return a
 }

@@ -46,14 +46,15 @@ func (a Alert) ShowsInner(r Record) bool {
 // maxInnerIncidents is the highest number of hashes in [Tracking.InnerIncidents].
 const maxInnerIncidents = 50
 
-// noteInnerIncident remembers the incident inside a record of the alert.
-func (t *Tracking) noteInnerIncident(i InnerRecord) {
-	if i.Incident != "" && !t.hasInnerIncident(i) {
+// NoteInnerIncident remembers the incident inside a record of the alert.
+func (t *Tracking) NoteInnerIncident(i InnerRecord) {
+	if i.Incident != "" && !t.HasInnerIncident(i) {
 		older := t.InnerIncidents[max(0, len(t.InnerIncidents)-maxInnerIncidents+1):]
 		t.InnerIncidents = append(slices.Clip(older), shortHash(hash("incident", i.Incident)))
 	}
 }
 
-func (t *Tracking) hasInnerIncident(i InnerRecord) bool {
+// HasInnerIncident reports whether an earlier record of the alert had the same incident inside.
+func (t *Tracking) HasInnerIncident(i InnerRecord) bool {
 	return slices.Contains(t.InnerIncidents, shortHash(hash("incident", i.Incident)))
 }

@@ -56,23 +56,3 @@ func TestMutedAlertIsNotShared(t *testing.T) {
 		t.Errorf("after the rule was deleted: due %t, %+v", due, d)
 	}
 }
-
-func TestOtherRecordOfFindingDoesNotJoinMutedAlert(t *testing.T) {
-	n := federation.NewAlert{Title: "scan", Source: "ids", Severity: federation.High, ExternalID: "1"}
-	muted := n.Alert("id", muteTime).Mute("rule", false)
-	record, err := n.Record("next", muteTime)
-	if err != nil {
-		t.Fatal(err)
-	}
-	joins := func(r federation.Record) bool {
-		return r.Match(federation.Candidates{SameFinding: &muted}, muteTime) == &muted
-	}
-	if joins(record) {
-		t.Error("a record that no rule hides joins a muted alert")
-	}
-	closing, hidden := record, record
-	closing.Closed, hidden.Alert = true, record.Mute("rule", false)
-	if !joins(closing) || !joins(hidden) {
-		t.Error("a muted alert misses the records that belong to it")
-	}
-}

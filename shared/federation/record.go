@@ -99,8 +99,8 @@ func (n NewAlert) ShareableIDs() (ids []string, err error) {
 // label that a person has chosen stays.
 func (r Record) Relabels(a Alert) bool {
 	wasRaisedWithLabel := a.MatchKey == r.MatchKey || a.MatchKey == r.OuterKey()
-	isChosen := a.isEdited("tlp") || wasRaisedWithLabel
-	return !a.Withheld() && !isChosen && r.isOwnSender(a)
+	isChosen := a.IsEdited("tlp") || wasRaisedWithLabel
+	return !a.Withheld() && !isChosen && r.IsOwnSender(a)
 }
 
 // Fingerprint returns a text with the hashes and the time by which a site recognises the record; see

@@ -159,7 +159,7 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
 	next.noteStatusKnown(returned.UpdatedAt)
-	next.noteSeverity(a, next.UpdatedAt)
+	next.NoteSeverity(a, next.UpdatedAt)
 	if a.SharedSeverity.Rank() > next.SharedSeverity.Rank() {
 		next.SharedSeverity = a.SharedSeverity
 	}
@@ -192,12 +192,12 @@ var mergedFields = []struct {
 
 // mergeAssets gives a returned version the assets of the local alert, and keeps those that nobody has removed.
 func (a *Alert) mergeAssets(local Alert) {
-	local.addAssets(a.AffectedAssets, func(asset string) bool { return slices.Contains(local.AffectedAssets, asset) })
+	local.AddAssets(a.AffectedAssets, func(asset string) bool { return slices.Contains(local.AffectedAssets, asset) })
 	a.AffectedAssets, a.AssetsTotal = local.AffectedAssets, local.AssetsTotal
 }
 
-// noteChangedFields stores the time for each field in which a local alert differs from its earlier state.
-func (a *Alert) noteChangedFields(was *Alert, at time.Time) {
+// NoteChangedFields stores the time for each field in which a local alert differs from its earlier state.
+func (a *Alert) NoteChangedFields(was *Alert, at time.Time) {
 	changed := map[string]time.Time{}
 	maps.Copy(changed, a.Tracking.ChangedAt)
 	for _, f := range mergedFields {
@@ -227,7 +227,7 @@ func (a Alert) RestoreStatus(to AlertStatus, changedAt, now time.Time) Alert {
 	}
 	was := a
 	a.setStatus(to, changedAt)
-	a.noteChangedFields(&was, changedAt)
+	a.NoteChangedFields(&was, changedAt)
 	if changedAt.After(a.UpdatedAt) {
 		a.UpdatedAt = changedAt
 	}
@@ -249,7 +249,7 @@ type AlertRestriction struct {
 // Restriction returns the decisions of people about a local alert.
 func (a Alert) Restriction() AlertRestriction {
 	r := AlertRestriction{TLP: a.TLP.OrDefault(), Retraction: a.Retraction}
-	if a.isEdited("severity") {
+	if a.IsEdited("severity") {
 		r.Severity = a.Severity
 	}
 	return r

@@ -72,9 +72,9 @@ func (a Alert) hasRaisedAttention() bool {
 	return a.Attention != nil && a.Attention.Reason == AttentionSeverity
 }
 
-// noteSeverity updates [Tracking.Lowest], [Tracking.Highest] and [Tracking.RoseAt] after a change. was is the alert
+// NoteSeverity updates [Tracking.Lowest], [Tracking.Highest] and [Tracking.RoseAt] after a change. was is the alert
 // before it.
-func (a *Alert) noteSeverity(was Alert, at time.Time) {
+func (a *Alert) NoteSeverity(was Alert, at time.Time) {
 	a.Tracking.Lowest, a.Tracking.RoseAt = was.Tracking.Lowest, was.Tracking.RoseAt
 	a.Tracking.Highest = was.Tracking.Highest
 	if a.Severity == was.Severity {

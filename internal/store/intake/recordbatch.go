@@ -8,6 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/alert/occurrence"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
@@ -250,7 +251,7 @@ func (b *recordBatch) match(r federation.Record, sameFinding *batchAlert) *batch
 		candidates[&a.Alert] = a
 		return &a.Alert
 	}
-	return candidates[r.Match(federation.Candidates{
+	return candidates[occurrence.Match(r, occurrence.Candidates{
 		SameFinding: pointer(sameFinding), Open: pointer(b.newest(r, false)), Closed: pointer(b.newest(r, true)),
 		Finding:  b.findings[r.ID],
 		HasAsset: func(a *federation.Alert, asset string) bool { return b.hasAsset(candidates[a], asset) },
@@ -273,8 +274,8 @@ func (b *recordBatch) newest(r federation.Record, isClosed bool) *batchAlert {
 		}
 	}
 	old := b.byHash[federation.DedupHash(r.Title, r.Source, r.IOCs)]
-	if old != nil && old.IsClosed() == isClosed && old.IsMuted() == r.IsMuted() && old.IsSameSubject(r) &&
-		(r.Inner.Title == "" || old.ShowsInner(r)) {
+	hasSameState := old != nil && old.IsClosed() == isClosed && old.IsMuted() == r.IsMuted()
+	if hasSameState && occurrence.IsSameSubject(old.Alert, r) && (r.Inner.Title == "" || old.ShowsInner(r)) {
 		return old
 	}
 	return nil
@@ -305,7 +306,8 @@ func (a *batchAlert) addRecord(b *recordBatch, i int, r federation.Record, findi
 		}
 	}
 	var added []string
-	a.Alert, added = a.AddRecord(r, finding, func(asset string) bool { return b.hasAsset(a, asset) }, r.CreatedAt)
+	hasAsset := func(asset string) bool { return b.hasAsset(a, asset) }
+	a.Alert, added = occurrence.Add(a.Alert, r, finding, hasAsset, r.CreatedAt)
 	a.newAssets = append(a.newAssets, added...)
 	a.lastRecord, a.isTouched = i, true
 	assets := slices.DeleteFunc(slices.Clone(r.AffectedAssets), func(asset string) bool { return !b.hasAsset(a, asset) })
