@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/mesh/failback"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -141,7 +141,7 @@ func (s *Site) announceHub(ctx context.Context, hub federation.SiteID) (ok bool,
 
 // returnToPrimary moves the site from the standby to the primary whenever that is due, until ctx ends.
 func (s *Site) returnToPrimary(ctx context.Context, standbyID federation.SiteID, log *slog.Logger) {
-	var timer failback.Timer
+	var timer hubdial.Failback
 	interval := time.Duration(s.Settings.HeartbeatSeconds) * time.Second
 	for backoff.Sleep(ctx, interval) == nil {
 		link, err := s.hubConnection()

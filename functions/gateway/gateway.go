@@ -37,7 +37,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -155,7 +155,7 @@ func newGateway(c Config) *gateway {
 		Config: c, site: c.Site, base: baseURL(c.Listen, c.CertFile != ""), functions: c.Functions,
 		bus: c.Bus, log: c.Log, now: c.Now, functionList: functionlist.New(c.Bus, c.Functions),
 		metrics: newMetrics(c.Registry, c.Site.ID), streams: &streamCounter{by: map[string]int{}}, routes: newRoutes(),
-		credentials: newCredentialCache(c.Now), mappings: mappingdir.New(c.Mappings, c.Log),
+		credentials: newCredentialCache(c.Now), mappings: sensor.NewMappingDir(c.Mappings, c.Log),
 		requests: newRateLimiter(c.RatePerSecond, c.Now), senders: newSenders(c),
 		cookie: signin.CookieOf(c.Auth, c.Site.ID), started: time.Now(),
 		keylessClients: &keylessClients{rejected: map[keylessClient]time.Time{}},
@@ -224,7 +224,7 @@ type gateway struct {
 	newAlerts    *batcher[[]byte, ask.RaiseResult]
 	topology     *batcher[ask.None, encoded[federation.Topology]]
 	streams      *streamCounter
-	mappings     *mappingdir.Dir
+	mappings     *sensor.MappingDir
 	bodies       *semaphore.Weighted // see [bodyMemory]
 	decoding     *semaphore.Weighted // see [decodingMemory]
 

@@ -17,7 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
-	"github.com/auroramesh/auroramesh/internal/mesh/failback"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -66,7 +66,7 @@ type follower struct {
 
 	mu        sync.Mutex // held during a round
 	hasFailed bool       // the NATS server may not use the files
-	timer     failback.Timer
+	timer     hubdial.Failback
 	probation probation
 	testedAt  time.Time // of the last test of the standby
 }

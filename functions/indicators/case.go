@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -64,7 +64,7 @@ func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.In
 // chosenIOCs returns the IOCs that a person has named, or else the suggested ones.
 func chosenIOCs(all []federation.CaseValue, named []string) (iocs []federation.CaseValue, err error) {
 	if len(named) == 0 {
-		iocs = caseioc.Suggested(all)
+		iocs = indicator.SuggestedOfCase(all)
 	}
 	if n := len(iocs) + len(named); n == 0 || n > ask.MaxIndicators {
 		return nil, fault.New(fault.Invalid, "%d IOCs of the case are selected: name 1 to %d", n, ask.MaxIndicators)

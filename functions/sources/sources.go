@@ -18,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/reload"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/internal/source"
-	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
+	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -39,7 +39,7 @@ type Config struct {
 func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := &sources{
-		Config: c, store: st.SourceTables, bus: bus, log: log, now: now, mappings: mappingdir.New(c.Mappings, log),
+		Config: c, store: st.SourceTables, bus: bus, log: log, now: now, mappings: sensor.NewMappingDir(c.Mappings, log),
 		recovery: st.RecoveryTables, clock: clock.New(st, now), startedAt: now(),
 		file: reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
 	}
@@ -71,7 +71,7 @@ type sources struct {
 	log       *slog.Logger
 	now       func() time.Time
 	file      *reload.Files[source.File]
-	mappings  *mappingdir.Dir
+	mappings  *sensor.MappingDir
 }
 
 // configured returns the sources in the last valid version of the file, and the error of its present version.

@@ -1,3 +1,3 @@
-// Package indicator groups the packages through which indicators enter and leave a site: the formats of lists, imports,
-// the values of cases, and block lists.
+// Package indicator has the small rules about indicators: which values of a case become one, which networks need a
+// confirmation, and recalls. Its packages read and import lists, and write block lists.
 package indicator

@@ -13,7 +13,7 @@ const storeParts = "internal/store"
 
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
-	"pgserver", "sqldb", "pgcopy", "turndb", "recoverydb",
+	"pgserver", "sqldb", "pgcopy", "recoverydb",
 	"restrictiondb", "accessdb", "outboxdb", "alertdb", "workdb", "logdb", "functiondb", "meshdb", "deliverydb", "audiencedb",
 	"stormdb", "notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "ruledb", "listdb", "indicatordb",
 	"mutedb", "policydb", "intake", "logsync", "upkeep", "copydb",

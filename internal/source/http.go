@@ -7,7 +7,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
-	"github.com/auroramesh/auroramesh/internal/source/headerlines"
 )
 
 // readSecret is [textfile.ReadSecret]. The parameter field names the file in errors.
@@ -31,7 +30,7 @@ func (s Source) connection() (t *http.Transport, header http.Header, err error) 
 		if err != nil {
 			return nil, nil, err
 		}
-		if !headerlines.Add(header, text) {
+		if !AddHeaders(header, text) {
 			return nil, nil, fmt.Errorf("reading headers_file: each line of %s must be NAME: VALUE", s.HeadersFile)
 		}
 	}

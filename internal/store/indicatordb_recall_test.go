@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/sharing/audience"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
@@ -122,12 +122,12 @@ func noPeerGetsRecalledValue(t *testing.T, f dbtest.Fixture) {
 	dbtest.AddIndicators(t, s, dbtest.T0, dbtest.WatchedFor(insider, ""))
 	dbtest.AddIndicators(t, s, dbtest.Days(1), redIndicator(insider))
 	for _, e := range dbtest.Must(s.EntriesAbout(t.Context(), federation.AboutIndicators(own)))(t) {
-		if recall.IsFallback(e) {
+		if indicator.IsFallback(e) {
 			t.Errorf("the site has written the fallback %s", e.Body)
 		}
 	}
 	for _, author := range []federation.SiteID{own, "site-b"} { // version 0.6.0 has written these
-		storeEach(t, s, own, indicatorEntry(t, author, 9, federation.EntryIndicatorWithdrawn, recall.Body{IsFallback: true}, insider))
+		storeEach(t, s, own, indicatorEntry(t, author, 9, federation.EntryIndicatorWithdrawn, indicator.Recall{IsFallback: true}, insider))
 	}
 	if err := s.ForwardEntries(t.Context(), "site-b"); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func noPeerGetsRecalledValue(t *testing.T, f dbtest.Fixture) {
 }
 
 // indicatorEntry returns an entry of a site about its indicators.
-func indicatorEntry(t *testing.T, site federation.SiteID, order int64, kind federation.EntryKind, b recall.Body,
+func indicatorEntry(t *testing.T, site federation.SiteID, order int64, kind federation.EntryKind, b indicator.Recall,
 	values ...string) federation.Entry {
 	t.Helper()
 	b.Groups = []federation.IndicatorGroup{{Type: "ip", Until: dbtest.Days(30), Values: values}}
@@ -156,7 +156,7 @@ func indicatorEntry(t *testing.T, site federation.SiteID, order int64, kind fede
 func rebuiltSiteWithdrawsIndicatorThatWasForwardedLate(t *testing.T, f dbtest.Fixture) {
 	s, own, ctx := f.Migrated(t), dbtest.Own.ID, t.Context()
 	entry := func(key string, order int64, kind federation.EntryKind, value string) federation.Entry {
-		e := indicatorEntry(t, "site-b", order, kind, recall.Body{}, value)
+		e := indicatorEntry(t, "site-b", order, kind, indicator.Recall{}, value)
 		e.Key = key
 		return e
 	}
@@ -176,10 +176,10 @@ func rebuiltSiteWithdrawsIndicatorThatWasForwardedLate(t *testing.T, f dbtest.Fi
 
 func valueThatOlderVersionHasRelabelledIsRecalled(t *testing.T, f dbtest.Fixture) {
 	s, own := f.Migrated(t), dbtest.Own.ID
-	red := indicatorEntry(t, own, 3, federation.EntryIndicator, recall.Body{}, insider)
+	red := indicatorEntry(t, own, 3, federation.EntryIndicator, indicator.Recall{}, insider)
 	red.TLP = federation.TLPRed
-	storeEach(t, s, own, indicatorEntry(t, own, 1, federation.EntryIndicator, recall.Body{}, insider, "203.0.113.1"),
-		indicatorEntry(t, own, 2, federation.EntryIndicatorWithdrawn, recall.Body{}, insider), red)
+	storeEach(t, s, own, indicatorEntry(t, own, 1, federation.EntryIndicator, indicator.Recall{}, insider, "203.0.113.1"),
+		indicatorEntry(t, own, 2, federation.EntryIndicatorWithdrawn, indicator.Recall{}, insider), red)
 	asOlderVersion(t, s, "UPDATE site_log SET derived_by = 5")
 	deriveAll(t, s)
 	if got := bodiesOf(wholeLog(t, s, own, "later", currentReader)); strings.Contains(got, insider) || !strings.Contains(got, "203.0.113.1") {
@@ -193,8 +193,8 @@ func valueThatOlderVersionHasRelabelledIsRecalled(t *testing.T, f dbtest.Fixture
 }
 
 func siteRecallsOnlyItsOwnEntries(t *testing.T, f dbtest.Fixture) {
-	s, added := f.Migrated(t), indicatorEntry(t, "site-b", 1, federation.EntryIndicator, recall.Body{}, insider)
+	s, added := f.Migrated(t), indicatorEntry(t, "site-b", 1, federation.EntryIndicator, indicator.Recall{}, insider)
 	storeEach(t, s, dbtest.Own.ID, added,
-		indicatorEntry(t, "site-c", 1, federation.EntryIndicatorWithdrawn, recall.Body{Entries: []string{added.ID, "\x00"}}))
+		indicatorEntry(t, "site-c", 1, federation.EntryIndicatorWithdrawn, indicator.Recall{Entries: []string{added.ID, "\x00"}}))
 	dbtest.Equal(t, "entries of site-b", bodiesOf(dbtest.Must(s.EntriesAbout(t.Context(), added.About))(t)), string(added.Body)+"\n")
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -115,7 +115,7 @@ func (f *caseForm) setIndicatorFields(all []federation.CaseValue, values url.Val
 	}}
 	chosen := values["ioc"]
 	if !values.Has("entry") { // the form is new
-		for _, v := range caseioc.Suggested(all) {
+		for _, v := range indicator.SuggestedOfCase(all) {
 			chosen = append(chosen, v.Value)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alert/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -24,17 +23,17 @@ var (
 // WriteCEF writes an alert that is stored at the given site in the Common Event Format. If site is empty, it names a
 // site only for an alert from a peer.
 func WriteCEF(w io.Writer, a federation.Alert, site federation.SiteID) error {
-	values, err := federation.Marshal(alertexport.ValuesOf(a))
+	values, err := federation.Marshal(ValuesOf(a))
 	if err != nil {
 		return fmt.Errorf("encoding the alert %s: %w", a.ID, err)
 	}
-	first, last := alertexport.Period(a)
+	first, last := Period(a)
 	var b strings.Builder
 	signature := cmp.Or(a.ExternalID, "alert") // CEF requires one
 	if len(a.MitreTechniques) > 0 {
 		signature = a.MitreTechniques[0]
 	}
-	header := []string{"CEF:0", alertexport.Name, a.Sensor(), "1", signature, a.Title, cefSeverities[a.Severity]}
+	header := []string{"CEF:0", Vendor, a.Sensor(), "1", signature, a.Title, cefSeverities[a.Severity]}
 	for _, field := range header {
 		b.WriteString(cefHeader(field) + "|")
 	}
@@ -62,7 +61,7 @@ func WriteCEF(w io.Writer, a federation.Alert, site federation.SiteID) error {
 		return fmt.Errorf("encoding the alert %s: %w", a.ID, err)
 	}
 	extension = append(extension, results...)
-	extension = append(extension, [2]string{alertexport.CEFKey, string(values)})
+	extension = append(extension, [2]string{CEFKey, string(values)})
 	separator := ""
 	for _, field := range extension {
 		if field[1] != "" {

@@ -9,30 +9,29 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alert/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // finding is an alert as a Detection Finding of OCSF 1.3.
 type finding struct {
-	ActivityID  int                `json:"activity_id"`
-	CategoryUID int                `json:"category_uid"`
-	ClassUID    int                `json:"class_uid"`
-	TypeUID     int                `json:"type_uid"`
-	Time        int64              `json:"time"` // in milliseconds since 1970, like all times
-	Start       int64              `json:"start_time"`
-	End         int64              `json:"end_time"`
-	Count       int                `json:"count"`
-	SeverityID  int                `json:"severity_id"`
-	Severity    string             `json:"severity"`
-	StatusID    int                `json:"status_id"`
-	Message     string             `json:"message"`
-	Metadata    metadata           `json:"metadata"`
-	Info        info               `json:"finding_info"`
-	Resources   []resource         `json:"resources,omitempty"`
-	Observables []observable       `json:"observables,omitempty"`
-	Enrichments []enrichment       `json:"enrichments,omitempty"`
-	Unmapped    alertexport.Values `json:"unmapped"`
+	ActivityID  int          `json:"activity_id"`
+	CategoryUID int          `json:"category_uid"`
+	ClassUID    int          `json:"class_uid"`
+	TypeUID     int          `json:"type_uid"`
+	Time        int64        `json:"time"` // in milliseconds since 1970, like all times
+	Start       int64        `json:"start_time"`
+	End         int64        `json:"end_time"`
+	Count       int          `json:"count"`
+	SeverityID  int          `json:"severity_id"`
+	Severity    string       `json:"severity"`
+	StatusID    int          `json:"status_id"`
+	Message     string       `json:"message"`
+	Metadata    metadata     `json:"metadata"`
+	Info        info         `json:"finding_info"`
+	Resources   []resource   `json:"resources,omitempty"`
+	Observables []observable `json:"observables,omitempty"`
+	Enrichments []enrichment `json:"enrichments,omitempty"`
+	Unmapped    Values       `json:"unmapped"`
 }
 
 type metadata struct {
@@ -142,16 +141,16 @@ var observableTypes = map[federation.IOCType]struct {
 // WriteOCSF writes an alert that is stored at the given site as a Detection Finding of the Open Cybersecurity Schema
 // Framework. If site is empty, it names a site only for an alert from a peer.
 func WriteOCSF(w io.Writer, a federation.Alert, site federation.SiteID) error {
-	first, last := alertexport.Period(a)
+	first, last := Period(a)
 	severity := ocsfSeverities[a.Severity]
 	f := finding{
 		ActivityID: createFinding, CategoryUID: findings, ClassUID: detectionFinding,
 		TypeUID: detectionFinding*100 + createFinding, Time: a.CreatedAt.UnixMilli(), SeverityID: severity.id,
 		Severity: severity.caption, StatusID: ocsfStatus(a.Status), Message: a.Title, Metadata: metadata{
-			Version: "1.3.0", Provider: alertexport.Name, Product: product{alertexport.Name, a.Sensor()},
+			Version: "1.3.0", Provider: Vendor, Product: product{Vendor, a.Sensor()},
 			Labels: []string{a.TLP.Mark()}, Site: siteOf(a, site),
 		},
-		Start: first.UnixMilli(), End: last.UnixMilli(), Count: max(a.Occurrences, 1), Unmapped: alertexport.ValuesOf(a),
+		Start: first.UnixMilli(), End: last.UnixMilli(), Count: max(a.Occurrences, 1), Unmapped: ValuesOf(a),
 		Enrichments: enrichmentsOf(a),
 		Info: info{
 			UID: a.ID, Title: a.Title, Desc: a.Description, Created: a.CreatedAt.UnixMilli(), Modified: a.UpdatedAt.UnixMilli(),

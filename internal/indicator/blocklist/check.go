@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/source/home"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -103,7 +103,7 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 		return (isNetwork || kind == string(federation.Domain)) && a.IsCoveredBy(kind, value)
 	}
 	switch {
-	case !isConfirmed && isNetwork && !isReserved && netsize.IsLarge(network),
+	case !isConfirmed && isNetwork && !isReserved && indicator.IsLargeNetwork(network),
 		i.WatchOnly && isNetwork && !reserved.Overlaps(i.Value):
 		return federation.RiskLargeNetwork
 	case i.WatchOnly:
@@ -122,7 +122,7 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 // That of a large network covers only its size, so the resolvers and own addresses in it stay left out.
 func MayConfirmAgain(i federation.Indicator) bool {
 	network, isNetwork := networkOf(i.Type, i.Value)
-	return !i.WatchOnly || isNetwork && netsize.IsLarge(network) && !reserved.Contains(network) &&
+	return !i.WatchOnly || isNetwork && indicator.IsLargeNetwork(network) && !reserved.Contains(network) &&
 		i.Confirmed == federation.RiskLargeNetwork && isOfAddresses(i.LeftOut)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -43,7 +43,7 @@ func (r *Report) add(risk federation.BlockRisk, value string, limit int) {
 
 func isSmall(value string) bool {
 	network, ok := networkOf(string(federation.IP), value)
-	return ok && !netsize.IsLarge(network)
+	return ok && !indicator.IsLargeNetwork(network)
 }
 
 // Unconfirmed returns the number of indicators that lack a confirmation.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/netsize"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 )
 
 const addressPattern = `(\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:]*)`
@@ -72,7 +72,7 @@ func readRange(text string) (networks []value, isRange bool) {
 	if bits := all[0].Bits(); !isRange && (len(all) > 1 || first.BitLen()-bits < 8 && m[4] != strconv.Itoa(bits)) {
 		return nil, false
 	}
-	isLarge := len(all) > 1 && netsize.IsLarge(all...) // each site checks a single network itself
+	isLarge := len(all) > 1 && indicator.IsLargeNetwork(all...) // each site checks a single network itself
 	for _, n := range all {
 		v := networkValue(n)
 		v.inLargeRange = isLarge

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alert/alertexport"
+	"github.com/auroramesh/auroramesh/internal/alert/siemformat"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,15 +17,15 @@ const (
 
 // exportedValues returns the exact values in a record that a site has exported. ok is false for all other records,
 // including the exports of version 0.2.0 in CEF and OCSF, and rows of CSV.
-func (r *record) exportedValues(f Format) (v alertexport.Values, ok bool) {
+func (r *record) exportedValues(f Format) (v siemformat.Values, ok bool) {
 	var data []byte
 	switch {
 	case f == exportFormat:
 		data = r.data
-	case f == cefFormat && r.root.text("deviceVendor") == alertexport.Name:
-		data = []byte(r.root.text(alertexport.CEFKey))
+	case f == cefFormat && r.root.text("deviceVendor") == siemformat.Vendor:
+		data = []byte(r.root.text(siemformat.CEFKey))
 	case f == OCSF && r.has("unmapped"):
-		if metadata, ok := r.root.member("metadata"); ok && metadata.text("log_provider") == alertexport.Name {
+		if metadata, ok := r.root.member("metadata"); ok && metadata.text("log_provider") == siemformat.Vendor {
 			data = r.fields["unmapped"]
 		}
 	}

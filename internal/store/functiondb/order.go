@@ -10,7 +10,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/alertrule"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
-	"github.com/auroramesh/auroramesh/internal/store/turndb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -53,7 +52,7 @@ func place(ctx context.Context, tx bun.IDB, rows []callRow, at time.Time) error 
 		}
 		rules[n] = r.Rule
 	}
-	turns, err := turndb.Assign(ctx, tx, "function_calls", rules, at)
+	turns, err := sqldb.AssignTurns(ctx, tx, "function_calls", rules, at)
 	for n, turn := range turns {
 		placed[n].Turn = turn
 	}

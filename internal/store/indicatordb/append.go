@@ -7,7 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -38,12 +38,13 @@ func (w *entryWriter) writeIndicators(ctx context.Context, kind federation.Entry
 	all []federation.Indicator) (err error) {
 	bodies, labels := federation.PackIndicators(all)
 	for i := 0; i < len(bodies) && err == nil; i++ {
-		err = w.write(ctx, kind, labels[i], recall.Body{IndicatorBody: bodies[i]})
+		err = w.write(ctx, kind, labels[i], indicator.Recall{IndicatorBody: bodies[i]})
 	}
 	return err
 }
 
-func (w *entryWriter) write(ctx context.Context, kind federation.EntryKind, label federation.TLP, b recall.Body) error {
+func (w *entryWriter) write(ctx context.Context, kind federation.EntryKind, label federation.TLP,
+	b indicator.Recall) error {
 	body, err := federation.Marshal(b)
 	if err != nil {
 		return fmt.Errorf("encoding indicators: %w", err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
@@ -173,7 +173,7 @@ func withoutValue(row logdb.Row, own federation.SiteID, erasure federation.Entry
 	switch {
 	case e.Site == own && len(sightings) > 0:
 		body, err = federation.Marshal(federation.SightingBody{Items: sightings})
-	case e.Site == own && len(indicators) > 0 && !recall.IsFallback(e):
+	case e.Site == own && len(indicators) > 0 && !indicator.IsFallback(e):
 		bodies, _ := federation.PackIndicators(indicators) // one, as before
 		body, err = federation.Marshal(bodies[0])
 	default:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -42,8 +42,8 @@ func recallValues(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		}
 	}
 	w.person = access.PersonOf(ctx)
-	for some := range slices.Chunk(ids, recall.MaxEntries) {
-		body := recall.Body{Entries: some, Until: until}
+	for some := range slices.Chunk(ids, indicator.MaxRecalled) {
+		body := indicator.Recall{Entries: some, Until: until}
 		if err := w.write(ctx, federation.EntryIndicatorWithdrawn, federation.DefaultTLP, body); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func planRecall(ctx context.Context, tx bun.IDB, own federation.SiteID,
 
 // changesIn returns the indicators that an entry adds or withdraws. A stored fallback changes none.
 func changesIn(e federation.Entry) []federation.Indicator {
-	if recall.IsFallback(e) {
+	if indicator.IsFallback(e) {
 		return nil
 	}
 	return e.Indicators()
@@ -107,7 +107,7 @@ func changesIn(e federation.Entry) []federation.Indicator {
 func applyRecalls(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time) error {
 	for _, e := range entries {
-		for _, id := range recall.Read(e).Entries {
+		for _, id := range indicator.ReadRecall(e).Entries {
 			recalled, err := logdb.Recall(ctx, tx, own, id, e, at)
 			if err != nil {
 				return err

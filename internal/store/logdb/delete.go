@@ -6,7 +6,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -59,7 +59,7 @@ func StrayTime(e federation.Entry, at time.Time) sqldb.Timestamp {
 	if e.Kind == federation.EntryPolicy {
 		return sqldb.Timestamp{}
 	}
-	last := recall.Read(e).Until
+	last := indicator.ReadRecall(e).Until
 	for _, i := range e.Indicators() {
 		if i.Until.After(last) {
 			last = i.Until

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/recall"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/casedb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
@@ -154,7 +154,7 @@ func takenBackCopies(ctx context.Context, tx bun.IDB, own federation.SiteID, off
 // names recalled values. An older peer gets only erasures and their results.
 func isWithheld(e federation.Entry, gate federation.Gate) bool {
 	isErasure := e.Kind == federation.EntryErasure || e.Kind == federation.EntryErasureResult
-	return recall.IsFallback(e) || (gate.IsForOlderPeer() && !isErasure)
+	return indicator.IsFallback(e) || (gate.IsForOlderPeer() && !isErasure)
 }
 
 // conditions returns the functions that [federation.Entry.MayReceive] needs to decide about the given entries.

@@ -9,7 +9,6 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
-	"github.com/auroramesh/auroramesh/internal/store/turndb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -59,7 +58,7 @@ func add(ctx context.Context, tx bun.Tx, own federation.SiteID, all []federation
 	for i, r := range rows {
 		rules[i] = r.Rule
 	}
-	turns, err := turndb.Assign(ctx, tx, "notifications", rules, at)
+	turns, err := sqldb.AssignTurns(ctx, tx, "notifications", rules, at)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
-	"github.com/auroramesh/auroramesh/internal/store/turndb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -194,7 +193,7 @@ func endsPause(ctx context.Context, tx bun.Tx, s notificationState, pending func
 		return false, nil
 	}
 	return pending(tx.NewSelect().Model((*notificationRow)(nil))).Where("rank >= ?", limits.Urgent).
-		Where("turn = ?", turndb.First).Where("retry_at IS NULL").Where("at <= ?", sqldb.Stamp(limits.Before)).Exists(ctx)
+		Where("turn = ?", sqldb.FirstTurn).Where("retry_at IS NULL").Where("at <= ?", sqldb.Stamp(limits.Before)).Exists(ctx)
 }
 
 // chooseMessage sets the next message in the state of a target, if one is due. New messages and those that were held

@@ -9,8 +9,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/indicator"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
-	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -153,7 +153,7 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env, client *apiclient.
 
 // reportLeftOut writes the IOCs that do not become indicators by default, and returns the others.
 func (c *watchCmd) reportLeftOut(w io.Writer, all federation.CaseValues) (chosen []string) {
-	suggested := caseioc.Suggested(all.Items)
+	suggested := indicator.SuggestedOfCase(all.Items)
 	var left []string
 	for _, v := range all.Items {
 		if slices.Contains(suggested, v) {

@@ -18,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/sharing/label"
-	"github.com/auroramesh/auroramesh/internal/source/headerlines"
+	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -178,7 +178,7 @@ func (c *importCmd) header(wrong *fault.Fields) http.Header {
 		lines = append(lines, "Authorization: Bearer "+token)
 	}
 	header := http.Header{}
-	if !headerlines.Add(header, strings.Join(lines, "\n")) {
+	if !source.AddHeaders(header, strings.Join(lines, "\n")) {
 		wrong.Add("header", "", "NAME: VALUE, or @FILE with one such header per line")
 	}
 	return header

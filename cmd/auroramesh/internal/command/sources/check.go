@@ -10,7 +10,6 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/source"
-	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
 	"github.com/auroramesh/auroramesh/internal/source/sensor"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,7 +36,7 @@ func readSources(env *program.Env, path string) (s siteSources, err error) {
 		return s, fault.New(fault.Invalid, "name the file with the sources, or set SOURCES_FILE")
 	}
 	var invalid []string
-	s.mappings, invalid = mappingdir.New(variables["INGEST_MAPPINGS_DIR"], slog.New(slog.DiscardHandler)).Read()
+	s.mappings, invalid = sensor.NewMappingDir(variables["INGEST_MAPPINGS_DIR"], slog.New(slog.DiscardHandler)).Read()
 	for _, problem := range invalid {
 		fmt.Fprintf(env.Err, "auroramesh: warning: the mapping %s\n", output.Plain(problem))
 	}

@@ -1,4 +1,4 @@
--- Waiting notifications and calls go by their severity, and within it the rules take turns: see package turndb.
+-- Waiting notifications and calls go by their severity, and within it the rules take turns: see sqldb.AssignTurns.
 ALTER TABLE notifications ADD COLUMN rule text COLLATE "C" NOT NULL DEFAULT '';
 ALTER TABLE notifications ADD COLUMN turn bigint NOT NULL DEFAULT 0;
 ALTER TABLE notifications ADD COLUMN thread text COLLATE "C" NOT NULL DEFAULT ''; -- these keep their order

@@ -1,4 +1,4 @@
--- Waiting notifications and calls go by their severity, and within it the rules take turns: see package turndb.
+-- Waiting notifications and calls go by their severity, and within it the rules take turns: see sqldb.AssignTurns.
 ALTER TABLE notifications ADD COLUMN rule TEXT NOT NULL DEFAULT '';
 ALTER TABLE notifications ADD COLUMN turn INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE notifications ADD COLUMN thread TEXT NOT NULL DEFAULT ''; -- these keep their order

@@ -1,6 +1,4 @@
-// Package alertexport defines the part of an exported alert from which a site restores the exact values. CEF and OCSF
-// have no fields for the types of all IOCs, and their readers must guess whether an address is an IOC or an asset.
-package alertexport
+package siemformat
 
 import (
 	"time"
@@ -8,8 +6,11 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Name is the vendor in CEF, and the log provider in OCSF.
-const Name = "auroramesh"
+// CEF and OCSF have no fields for the types of all IOCs, and their readers must guess whether an address is an IOC or
+// an asset. So an exported alert also has a part from which a site restores the exact values.
+
+// Vendor is the vendor in CEF, and the log provider in OCSF.
+const Vendor = "auroramesh"
 
 // CEFKey is the key of the CEF extension that contains [Values] as JSON. OCSF has them in the field unmapped.
 const CEFKey = "AuroraMeshValues"

@@ -1,5 +1,4 @@
-// Package caseioc selects the IOCs of a case that describe the attacker, and not the affected organisation.
-package caseioc
+package indicator
 
 import (
 	"net/netip"
@@ -11,9 +10,9 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Suggested returns the IOCs that become indicators unless a person chooses others. It omits those that would match
-// harmless alerts at other sites, and IOCs of alerts that are also assets of the case.
-func Suggested(values []federation.CaseValue) []federation.CaseValue {
+// SuggestedOfCase returns the IOCs that become indicators unless a person chooses others. It omits those that would
+// match harmless alerts at other sites, and IOCs of alerts that are also assets of the case.
+func SuggestedOfCase(values []federation.CaseValue) []federation.CaseValue {
 	isAsset := map[string]bool{}
 	for _, v := range values {
 		if v.Type == federation.Asset {

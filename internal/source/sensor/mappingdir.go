@@ -1,5 +1,4 @@
-// Package mappingdir reads the site's own mappings of record formats from a directory.
-package mappingdir
+package sensor
 
 import (
 	"errors"
@@ -10,25 +9,24 @@ import (
 	"sync"
 
 	"github.com/auroramesh/auroramesh/internal/kit/reload"
-	"github.com/auroramesh/auroramesh/internal/source/sensor"
 )
 
-// Dir is a directory with mappings. It is safe for concurrent use.
-type Dir struct {
+// MappingDir is a directory with mappings. It is safe for concurrent use.
+type MappingDir struct {
 	dir string
 	log *slog.Logger
 
 	mu    sync.Mutex
-	files map[string]*reload.Files[sensor.Mapping] // by name
+	files map[string]*reload.Files[Mapping] // by name
 }
 
-// New returns the directory with the given path. An empty path is a directory without mappings.
-func New(dir string, log *slog.Logger) *Dir { return &Dir{dir: dir, log: log} }
+// NewMappingDir returns the directory with the given path. An empty path is a directory without mappings.
+func NewMappingDir(dir string, log *slog.Logger) *MappingDir { return &MappingDir{dir: dir, log: log} }
 
 // Read returns the mappings in the order of their file names, and the name and the error of each invalid file. If a
 // file becomes invalid, Read logs the error once and returns the last valid version, so that an error in one file does
 // not affect other formats. An unchanged file gives the same pointer.
-func (m *Dir) Read() (all []*sensor.Mapping, invalid []string) {
+func (m *MappingDir) Read() (all []*Mapping, invalid []string) {
 	if m.dir == "" {
 		return nil, nil
 	}
@@ -40,10 +38,10 @@ func (m *Dir) Read() (all []*sensor.Mapping, invalid []string) {
 		return nil, nil
 	}
 	slices.Sort(names)
-	files := map[string]*reload.Files[sensor.Mapping]{}
+	files := map[string]*reload.Files[Mapping]{}
 	for _, name := range names {
 		if files[name] = m.files[name]; files[name] == nil {
-			files[name] = reload.New(func() (*sensor.Mapping, error) { return sensor.ReadMappingFile(name) }, name)
+			files[name] = reload.New(func() (*Mapping, error) { return ReadMappingFile(name) }, name)
 		}
 		mapping, loaded, err := files[name].Read()
 		if mapping != nil {

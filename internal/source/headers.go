@@ -1,5 +1,4 @@
-// Package headerlines reads HTTP headers as people write them: NAME: VALUE, one per line.
-package headerlines
+package source
 
 import (
 	"net/http"
@@ -8,8 +7,9 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// Add adds the headers in a text to h. It reports whether each line is a header or empty.
-func Add(h http.Header, text string) bool {
+// AddHeaders adds the HTTP headers in a text to h, one NAME: VALUE per line. It reports whether each line is a header
+// or empty.
+func AddHeaders(h http.Header, text string) bool {
 	isValid := true
 	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), ":")

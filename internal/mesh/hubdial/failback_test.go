@@ -1,4 +1,4 @@
-package failback
+package hubdial
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 
 func TestSiteReturnsAfterMinuteWithoutFailedTest(t *testing.T) {
 	const heartbeat, tests, want = 15 * time.Second, "++++-++++++++++", ".........R....R"
-	var timer Timer
+	var timer Failback
 	now := time.Now()
 	for i, result := range tests {
 		if got := timer.Due(result == '+', now, heartbeat); got != (want[i] == 'R') {

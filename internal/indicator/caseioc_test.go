@@ -1,4 +1,4 @@
-package caseioc
+package indicator
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func TestUnspecificIOCsAreNotSuggested(t *testing.T) {
 	} {
 		for _, text := range all {
 			kind, value, _ := strings.Cut(text, " ")
-			if got := Suggested([]federation.CaseValue{{Type: kind, Value: value}}); len(got) != want {
+			if got := SuggestedOfCase([]federation.CaseValue{{Type: kind, Value: value}}); len(got) != want {
 				t.Errorf("%s: got %v, want %d IOCs", text, got, want)
 			}
 		}

@@ -1,5 +1,4 @@
-// Package netsize decides which networks are too large for a block list, unless a person confirms them.
-package netsize
+package indicator
 
 import (
 	"math"
@@ -13,8 +12,8 @@ const (
 	minBitsIPv6 = 20
 )
 
-// IsLarge reports whether networks together have so many addresses that they need a confirmation.
-func IsLarge(networks ...netip.Prefix) bool {
+// IsLargeNetwork reports whether networks together have so many addresses that they need a confirmation.
+func IsLargeNetwork(networks ...netip.Prefix) bool {
 	share := 0.0 // of the largest network that needs none
 	for _, n := range networks {
 		limit := minBitsIPv4
