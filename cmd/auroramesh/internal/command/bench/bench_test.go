@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/bench"
+	"github.com/auroramesh/auroramesh/app/bench"
 )
 
 func TestBenchOutputShowsWhyBaselineDidNotRun(t *testing.T) {

@@ -1,3 +1,3 @@
 // Package bench implements "auroramesh bench": select workloads and print their results. The workloads are in
-// cmd/auroramesh/bench.
+// app/bench.
 package bench

@@ -9,7 +9,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/bench"
+	"github.com/auroramesh/auroramesh/app/bench"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/bench"
+	"github.com/auroramesh/auroramesh/app/bench"
 )
 
 func TestOverviewShowsEachDatabaseMissedGoalsAndMissingBaselines(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/bench"
+	"github.com/auroramesh/auroramesh/app/bench"
 )
 
 type database string

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-const thisPackage = "github.com/auroramesh/auroramesh/cmd/auroramesh/bench"
+const thisPackage = "github.com/auroramesh/auroramesh/app/bench"
 
 // baselineModule has the third-party programs that serve as baselines. It is a separate module, so that the mesh does
 // not depend on them.

@@ -1,4 +1,4 @@
-module github.com/auroramesh/auroramesh/cmd/auroramesh/bench/peers
+module github.com/auroramesh/auroramesh/app/bench/peers
 
 go 1.27.0
 
