@@ -15,8 +15,8 @@ type turns struct {
 	own       federation.SiteID
 	round     time.Duration // time between two rounds
 	reportEnd time.Time     // see [star]
-	// pathDelay is how long a link with a fault of its path stays in its turn. It is a round while the link to the hub
-	// fails, so that a short stall of the hub causes no further echoes.
+	// pathDelay is how long a link keeps waiting for its turn after its path has failed. While this site's link to the
+	// hub fails, it lasts one round, so that a short stall of the hub causes no extra echoes. Otherwise it is zero.
 	pathDelay time.Duration
 	// hasReconnected is set if the connection to a hub is closed, or was closed within the stored echoes.
 	hasReconnected bool

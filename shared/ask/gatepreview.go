@@ -11,7 +11,7 @@ type GatePreview struct {
 	Warnings []string     `json:"warnings,omitempty" doc:"The names in the new gate that match no known sensor"`
 }
 
-// GateEffect is what a new gate changes for one alert.
+// GateEffect describes how a new gate would change the sharing of one alert.
 type GateEffect struct {
 	ID     string `json:"id" doc:"ID of the alert"`
 	Title  string `json:"title" doc:"Its title"`

@@ -27,7 +27,7 @@ const (
 	LeafnodeError = "Leafnode Error "
 	// AuthorizationViolation is the error that a hub sends to a site that it rejects.
 	AuthorizationViolation = "Authorization Violation"
-	// AuthenticationError is what the hub itself logs for a rejected site.
+	// AuthenticationError appears in the log of a hub when it rejects a site.
 	AuthenticationError = "authentication error"
 	// RouteFailed reports a failed attempt to reach another machine of the cluster.
 	RouteFailed = "trying to connect to route"
