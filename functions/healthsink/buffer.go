@@ -11,7 +11,8 @@ import (
 
 const minStoreInterval, maxStoreInterval = 500 * time.Millisecond, 10 * time.Second
 
-// storeInterval returns the longest time for which a heartbeat stays in memory: 10 s with the default thresholds.
+// storeInterval returns the longest time for which a heartbeat stays in memory: 10 s with the default thresholds, and
+// less in proportion if a link counts as degraded sooner.
 func storeInterval(t federation.Thresholds) time.Duration {
 	return min(max(t.Degraded/9*2, minStoreInterval), maxStoreInterval)
 }
@@ -26,8 +27,8 @@ type buffer struct {
 	isStarved  func() bool
 }
 
-// keep keeps a heartbeat if it has no news for the site own, and reports whether it has done so.
-func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.Thresholds) bool {
+// canWait reports whether a heartbeat has no news for the site own, so that it need not be stored at once.
+func (b *buffer) canWait(own federation.SiteID, g federation.Gossip, t federation.Thresholds) bool {
 	last, interval, delay := b.last[g.SiteID], time.Duration(g.IntervalSeconds)*time.Second, storeInterval(t)
 	// A site sends a heartbeat out of turn if it has news, and a late one can change a status. In an overloaded mesh,
 	// hardly any is punctual, and a transaction for each would add to the load.
@@ -36,16 +37,13 @@ func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.T
 		tolerance = interval
 	}
 	isRegular := g.Number > last.Number && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < tolerance
+	// The link must stay healthy even if the next heartbeat is lost and the one after it waits here.
 	hasTime := delay < interval && 2*interval+delay < t.Degraded
 	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
 		known, isKnown := b.views[g.SiteID]
 		return v.Peer == own && (!isKnown || v.Status != known.Status || v.Cause != known.Cause || v.Relayed != known.Relayed)
 	})
-	if !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
-		return false
-	}
-	b.last[g.SiteID], b.kept = g, append(b.kept, g)
-	return true
+	return isRegular && hasTime && !hasNews && reflect.DeepEqual(state(g), state(last))
 }
 
 // drop deletes the heartbeats of revoked sites, which would store a retired one again.

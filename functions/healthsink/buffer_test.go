@@ -37,7 +37,10 @@ func testBuffer(t *testing.T, interval time.Duration) {
 		t.Helper()
 		now = now.Add(after)
 		g.Number, g.SentAt = g.Number+1, now
-		err := s.save(t.Context(), []federation.Gossip{g}, func(int) { t.Errorf("%s is stale", what) })
+		results, err := s.save(t.Context(), []federation.Gossip{g})
+		if len(results) > 0 && results[0].Stale {
+			t.Errorf("%s is stale", what)
+		}
 		if err != nil || isStored() != want {
 			t.Fatalf("%s: stored at once: %t, %v", what, !want, err)
 		}
@@ -48,7 +51,7 @@ func testBuffer(t *testing.T, interval time.Duration) {
 		send("its second heartbeat", interval, false)
 	}
 	now = now.Add(storeInterval(s.thresholds).Truncate(time.Millisecond))
-	if err := s.save(t.Context(), nil, nil); err != nil || !isStored() {
+	if err := s.storeBuffer(t.Context()); err != nil || !isStored() {
 		t.Fatalf("the heartbeat is not stored with the time of its arrival: %v", err)
 	}
 	send("a late heartbeat", interval, true)

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/gossip"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/store"
+	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -63,17 +64,25 @@ type sink struct {
 func (s sink) storeKept(ctx context.Context) error {
 	for backoff.Sleep(ctx, storeInterval(s.thresholds)) == nil {
 		limited, cancel := context.WithTimeout(ctx, maxStoreInterval)
-		revoked, err := s.store.RevokedSites(limited)
-		if err == nil {
-			s.buffer.drop(revoked)
-			err = s.save(limited, nil, nil)
-		}
+		err := s.storeBuffer(limited)
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s sink) storeBuffer(ctx context.Context) error {
+	revoked, err := s.store.RevokedSites(ctx)
+	if err != nil {
+		return err
+	}
+	s.buffer.drop(revoked)
+	s.buffer.Lock()
+	defer s.buffer.Unlock()
+	_, err = s.flush(ctx, s.now())
+	return err
 }
 
 // record stores a batch of gossip and wakes the functions that react to changes in it.
@@ -108,45 +117,57 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 	if err := s.store.RecordViolations(ctx, violations); err != nil {
 		return err
 	}
-	if err := s.save(ctx, gossips, func(i int) { rejected[indexes[i]] = function.Drop("older than known") }); err != nil {
+	results, err := s.save(ctx, gossips)
+	for i, r := range results {
+		if r.Stale {
+			rejected[indexes[i]] = function.Drop("older than known")
+		}
+	}
+	if err != nil {
 		return errors.Join(rejected, err)
 	}
 	return rejected
 }
 
-// save stores the heartbeats in the buffer and then the new ones, unless all new ones fit into the buffer. It calls
-// onStale with the index of each new heartbeat that is older than the stored one. Without onStale, it always
-// empties the buffer.
-func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale func(int)) error {
+// save puts new heartbeats into the buffer. If one of them cannot wait there, it stores the whole buffer, and returns
+// the result of each new heartbeat.
+func (s sink) save(ctx context.Context, arrived []federation.Gossip) ([]meshdb.GossipResult, error) {
 	s.buffer.Lock()
 	defer s.buffer.Unlock()
-	own, now, kept := s.bus.Site().ID, s.now(), 0
-	for i := range arrived {
-		arrived[i].ArrivedAt = now
-		if i == kept && s.buffer.keep(own, arrived[i], s.thresholds) {
-			kept++
+	now, canWait := s.now(), true
+	for _, g := range arrived {
+		g.ArrivedAt = now
+		if canWait = canWait && s.buffer.canWait(s.bus.Site().ID, g, s.thresholds); canWait {
+			s.buffer.last[g.SiteID] = g
 		}
+		s.buffer.kept = append(s.buffer.kept, g)
 	}
-	gossips := slices.Concat(s.buffer.kept, arrived[kept:])
-	areAllKept := onStale != nil && kept == len(arrived)
-	if len(gossips) == 0 || areAllKept {
-		return nil
+	if canWait {
+		return nil, nil
+	}
+	results, err := s.flush(ctx, now)
+	return results[max(len(results)-len(arrived), 0):], err
+}
+
+// flush stores the heartbeats in the buffer, lets the topics read them, and returns their results. The caller holds the
+// lock of the buffer.
+func (s sink) flush(ctx context.Context, now time.Time) ([]meshdb.GossipResult, error) {
+	own, gossips := s.bus.Site().ID, s.buffer.kept
+	if len(gossips) == 0 {
+		return nil, nil
 	}
 	s.buffer.kept = nil
 	results, err := s.store.RecordGossips(ctx, own, gossips, now, s.thresholds)
 	if err != nil {
 		clear(s.buffer.last)
-		return fmt.Errorf("recording the gossip of %d sites: %w", len(gossips), err)
+		return nil, fmt.Errorf("recording the gossip of %d sites: %w", len(gossips), err)
 	}
 	var stored []gossip.Received
-	for i, r := range results {
-		g := gossips[i]
-		if !r.Stale {
-			stored = append(stored, gossip.Received{Gossip: g, Result: r, Previous: s.buffer.last[g.SiteID]})
+	for i, g := range gossips {
+		if !results[i].Stale {
+			stored = append(stored, gossip.Received{Gossip: g, Result: results[i], Previous: s.buffer.last[g.SiteID]})
 			s.buffer.stored(own, g)
-		} else if earlier := len(gossips) - len(arrived); i >= earlier {
-			onStale(i - earlier)
 		}
 	}
-	return s.topics.Read(ctx, stored)
+	return results, s.topics.Read(ctx, stored)
 }
