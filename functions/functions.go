@@ -3,13 +3,15 @@
 //
 // # The path of an alert
 //
-//  1. gateway/alerts.go checks the request (federation.NewAlert). gateway/batcher.go combines concurrent requests.
-//  2. alertintake/alertintake.go gets these requests (ask.RaiseRequest), and stores them in one transaction.
+//  1. functions/gateway/alerts.go checks the request (federation.NewAlert), and batcher.go combines concurrent ones.
+//     Records in the format of a sensor enter in functions/gateway/ingest.go, or in functions/sources/raise.go.
+//  2. functions/alertintake/alertintake.go gets the requests (ask.RaiseRequest), and stores them in one transaction.
 //  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
 //     messages that the gates admit. Then the client gets its response.
-//  4. alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
-//  5. At the peer, alertsink/alertsink.go gets the alert (federation.SharedAlert) after its signature is verified, and
-//     applies the inbound gate.
+//  4. functions/alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
+//     They wait in the stream of the site, at which peeradmit has created the consumers of each peer.
+//  5. At the peer, functions/alertsink/alertsink.go pulls the alert (federation.SharedAlert) and applies the inbound
+//     gate. Before that, shared/function/signed.go has verified its signature.
 //  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
 //     A unique index prevents a second copy.
 //
@@ -19,11 +21,11 @@
 //
 // # The path of a heartbeat
 //
-//  1. heartbeat/heartbeat.go counts the heartbeat in the row of its site, lets each topic in internal/gossip fill it
-//     (federation.Gossip), and publishes it.
-//  2. At the peer, healthsink/healthsink.go gets it after its signature is verified. One without news waits in
-//     healthsink/buffer.go for a few seconds.
-//  3. internal/store/meshdb/gossip.go stores it as a site and a link. Each topic then reads it.
+//  1. functions/heartbeat/heartbeat.go counts the heartbeat (federation.Gossip) in the row of its site, adds its
+//     problems, lets each topic in functions/internal/gossip fill it, and publishes it.
+//  2. At the peer, functions/healthsink/healthsink.go gets it after its signature is verified. One without news waits
+//     in buffer.go for a few seconds.
+//  3. internal/store/meshdb/gossip.go stores its fields as a site and a link. Each topic then reacts to it.
 package functions
 
 import (

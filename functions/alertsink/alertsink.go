@@ -50,7 +50,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 		gate: inbound.NewGate(own.ID, st), relay: relay.New(own, st), late: late.New(own, st),
 		metric: inbound.RegisterMetric(reg),
 	}
-	batches := split.New(st.Database, s.receive)
+	batches := split.New(st.Database, s.receive) // its Store divides a large batch, and calls receive for each part
 	deadLetters := inbound.DeadLetters{Store: st.DeliveryTables, Now: now}
 	return function.Function{
 		Name:        "alertsink",

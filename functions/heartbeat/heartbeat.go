@@ -39,6 +39,7 @@ func New(c Config, federated bool, functions []string, st *store.Store, bus *fun
 		Store: st.MeshTables, Bus: bus, Interval: c.Interval, Beat: h.beat, Timeout: gossip.MaxDelay,
 	}
 	triggers := []function.Trigger{
+		// Once per interval, BeatToAll calls h.beat with subject.Health. The next two triggers are for extra heartbeats.
 		function.OnDue(c.Interval, extra.BeatToAll, function.Named("beat"),
 			function.Woken(extra.Paced(now), function.CancelOnStop()),
 			function.Woken(extra.Paced(now), function.Named(extrabeat.ReachTrigger), function.CancelOnStop())),
@@ -94,7 +95,7 @@ func (h *heartbeat) beat(ctx context.Context, subjects ...string) error {
 	if err != nil {
 		return errors.Join(err, h.announceReadOnly(ctx, before, now))
 	}
-	found := h.problems.Read(ctx, true)
+	found := h.problems.Read(ctx, true) // an older list will do
 	if h.federated {
 		g := h.topics.Begin(site, now)
 		g.Problems = found.Kinds

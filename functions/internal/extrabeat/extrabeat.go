@@ -44,8 +44,8 @@ var (
 
 func (r Receivers) areAll() bool { return len(r.Peers) == 0 && !r.Hubs }
 
-// Ask asks for an extra heartbeat. With [Reach] and [Tick], it goes to all peers. So does one of the primary to the
-// hubs.
+// Ask asks for an extra heartbeat. With [Reach] and [Tick], it goes to all peers. At the primary, [ToHubs] also
+// means all peers.
 func Ask(bus *function.Bus, pace Pace, to Receivers) error {
 	switch pace {
 	case Spread:
@@ -55,7 +55,7 @@ func Ask(bus *function.Bus, pace Pace, to Receivers) error {
 	case Tick:
 		bus.WakeSoon(ask.Heartbeat, "beat")
 		return nil
-	case Now:
+	case Now: // follows below
 	}
 	isFromPrimaryToHubs := bus.Site().Tier == federation.Primary && len(to.Peers) == 0
 	if to.areAll() || isFromPrimaryToHubs {

@@ -2,7 +2,9 @@
 // function heartbeat calls [Site.Fill] before it publishes, and healthsink calls [Site.Read] after it has stored the
 // sites and links.
 //
-// To add a topic, add its field to [federation.Gossip], write its file, and list it in [Site.parts].
+// To add a topic, add its field to [federation.Gossip] and to its Validate, write its file, and list it in
+// [Site.parts]. If peers are to keep the field with the site, set its column in knownPeer.apply of package meshdb. If
+// it differs in each heartbeat, clear it in the function state of healthsink, or each heartbeat costs a transaction.
 package gossip
 
 import (
@@ -20,7 +22,7 @@ import (
 // fillTimeout limits the time by which the parts can delay a heartbeat.
 const fillTimeout = 7 * time.Second
 
-// MaxDelay is the longest time for a heartbeat with its other work.
+// MaxDelay limits a whole heartbeat: storing, filling and publishing.
 const MaxDelay = 2 * fillTimeout
 
 // Config has the settings of a site that its heartbeats depend on.
@@ -60,8 +62,8 @@ func New(c Config, st *store.Store, bus *function.Bus, now func() time.Time) Sit
 type part struct {
 	// fill adds the topic to a heartbeat of this site.
 	fill func(context.Context, *draft) error
-	// isStored is set if fill works without writes and measurements.
-	isStored bool
+	// worksReadOnly is set if fill also works while the database accepts no writes.
+	worksReadOnly bool
 	// repeat copies the topic from the last heartbeat if fill has not added it. The peers would otherwise delete it.
 	repeat func(g *federation.Gossip, last federation.Gossip)
 	// read reacts to the stored heartbeats of peers.
@@ -113,7 +115,7 @@ func (s Site) fill(ctx context.Context, d *draft) (err error) {
 	}
 	d.links = sync.OnceValues(func() ([]federation.Link, error) { return s.store.Links(ctx) })
 	for _, p := range s.parts() {
-		isPossible := p.isStored || !d.isReadOnly
+		isPossible := p.worksReadOnly || !d.isReadOnly
 		if p.fill != nil && isPossible {
 			err = errors.Join(err, p.fill(ctx, d))
 		}

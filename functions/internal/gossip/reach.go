@@ -15,7 +15,8 @@ import (
 // maxAbsent limits the size of the gossip. For further origins, the peers forward more than this site needs.
 const maxAbsent = 100
 
-// reach is the topic of the sites that a site does not reach.
+// reach is the topic of the sites that a site does not reach. It is never repeated, because an old report of a hub
+// could hide a fault. Without a report, the peers test their links themselves.
 func (s Site) reach() part { return part{fill: s.fillReach, read: s.readReach} }
 
 // fillReach adds the sites that this site does not reach to the gossip.
@@ -33,11 +34,14 @@ func (s Site) fillReach(ctx context.Context, g *draft) error {
 	}
 	absent, _, errAbsent := s.store.Absent(ctx, g.SiteID, p, g.SentAt)
 	reader, err := s.store.AsReader(ctx)
+	if err != nil {
+		return errors.Join(errAbsent, err)
+	}
 	g.Reach.Absent = map[federation.SiteID]int64{}
 	for _, origin := range absent[:min(len(absent), maxAbsent)] {
 		g.Reach.Absent[origin] = reader.Sites[origin].Read
 	}
-	return errors.Join(errAbsent, err)
+	return errAbsent
 }
 
 func (s Site) reportOfHub(g *federation.Gossip, links []federation.Link) *federation.Reach {

@@ -15,7 +15,7 @@ import (
 
 // roster is the topic of the roster that a site has, and of the hub of this roster to which it is connected.
 func (s Site) roster() part {
-	return part{fill: s.fillRoster, isStored: true, repeat: repeatRoster, read: s.readRosters}
+	return part{fill: s.fillRoster, worksReadOnly: true, repeat: repeatRoster, read: s.readRosters}
 }
 
 func (s Site) fillRoster(ctx context.Context, g *draft) error {

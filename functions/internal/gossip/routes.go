@@ -17,7 +17,7 @@ const newestSharedWindow = time.Hour
 
 // routes is the topic of relay mode: for which sites this one forwards alerts, and when it has last shared one.
 func (s Site) routes() part {
-	return part{fill: s.fillRoutes, isStored: true, repeat: repeatRoutes, read: s.readRoutes}
+	return part{fill: s.fillRoutes, worksReadOnly: true, repeat: repeatRoutes, read: s.readRoutes}
 }
 
 func (s Site) fillRoutes(ctx context.Context, g *draft) (err error) {

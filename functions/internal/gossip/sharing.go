@@ -9,7 +9,9 @@ import (
 
 // sharing is the topic of the rules of a site: its hold, whose closures count, and its policy. A peer only stores them
 // with the site.
-func (s Site) sharing() part { return part{fill: s.fillSharing, isStored: true, repeat: repeatSharing} }
+func (s Site) sharing() part {
+	return part{fill: s.fillSharing, worksReadOnly: true, repeat: repeatSharing}
+}
 
 func (s Site) fillSharing(ctx context.Context, g *draft) error {
 	g.Sharing = new(s.Closing)

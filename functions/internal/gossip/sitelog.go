@@ -10,7 +10,7 @@ import (
 
 // siteLog is the topic of the length of the site log.
 func (s Site) siteLog() part {
-	return part{fill: s.fillLogPosition, isStored: true, repeat: repeatLogPosition, read: s.readLogPositions}
+	return part{fill: s.fillLogPosition, worksReadOnly: true, repeat: repeatLogPosition, read: s.readLogPositions}
 }
 
 func (s Site) fillLogPosition(ctx context.Context, g *draft) error {

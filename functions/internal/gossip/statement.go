@@ -13,7 +13,7 @@ import (
 // statement is the topic of the signed statement in which a site says who may have its alerts. A new statement moves
 // the position of the site log, so this part comes before that one.
 func (s Site) statement() part {
-	return part{fill: s.fillStatement, isStored: true, read: s.readStatements}
+	return part{fill: s.fillStatement, worksReadOnly: true, read: s.readStatements}
 }
 
 // fillStatement writes a statement if the audiences have changed, and adds one that is new since the last heartbeat.

@@ -91,7 +91,7 @@ func (p *part) add(index int, a inbound.Alert) {
 var hashSeed = maphash.MakeSeed()
 
 // halve distributes the alerts of a batch by the hash of their ID. All versions of an alert are in the same half,
-// because they must be stored in order.
+// so that no two concurrent transactions write the same row.
 func halve(batch []inbound.Alert) (halves [2]part) {
 	for i := range halves {
 		halves[i].alerts = make([]inbound.Alert, 0, len(batch)*11/20) // the halves differ a little
