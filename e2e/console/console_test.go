@@ -112,6 +112,7 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 		{"filters are in the URL", s.filtersAreInURL},
 		{"a query finds, marks and changes all matches", s.queryLeadsToChangeOfAllMatches},
 		{"page shows that its site is unreachable", s.outdatedPageIsMarked},
+		{"page shows a bar while the next one is slow", s.slowPageShowsBar},
 	} {
 		t.Run(c.name, c.run)
 	}
