@@ -1,6 +1,7 @@
 package released_test
 
 import (
+	"cmp"
 	"go/types"
 	"regexp"
 	"slices"
@@ -85,13 +86,24 @@ func (p promise) packages(public bool) (reduced module, ambiguous []string) {
 	return reduced, ambiguous
 }
 
-// changedMember matches the type and its member in a message of apidiff, such as "(*List[T]).Len: removed".
-var changedMember = regexp.MustCompile(`^(?:\(\*)?(\w+)(?:\[[^]]*\])?\)?\.(\w+)[:,]`)
+// changedMember matches the type and its member in a message of apidiff, such as "(*List[T]).Len: removed". For a
+// method that another type has by embedding, the message begins with the package of its own type.
+var changedMember = regexp.MustCompile(`^(?:([\w./]+/\w+)\.)?(?:\(\*)?(\w+)(?:\[[^]]*\])?\)?\.(\w+)[:,]`)
 
-// isFreeMethod reports whether a message of apidiff about a package concerns a method that may change.
-func (p promise) isFreeMethod(path, message string) bool {
+// isFreeMember reports whether a message of apidiff about a package concerns a field or method that may change. apidiff
+// also compares the types that only such methods use.
+func (p promise) isFreeMember(path, message string) bool {
 	m := changedMember.FindStringSubmatch(message)
-	return len(m) == 3 && p.freeMethods[path+"."+m[1]+"."+m[2]]
+	if m == nil {
+		return false
+	}
+	path, typeName, member := cmp.Or(m[1], path), m[2], m[3]
+	for o := range p.objects {
+		if o.Pkg().Path() == path && o.Name() == typeName {
+			return p.freeMethods[path+"."+typeName+"."+member]
+		}
+	}
+	return true
 }
 
 func (p promise) addExported(o types.Object) {
@@ -159,7 +171,8 @@ func isOwn(o types.Object) bool {
 
 func TestOnlyNamesThatClientReachesAreCompared(t *testing.T) {
 	t.Parallel()
-	const client = `package client; import "MODULE/mesh"; type Client struct{}; func (*Client) Alerts() []mesh.Alert { return nil }`
+	const client = `package client; import "MODULE/mesh"; type Client struct{}; type Raised struct{ mesh.Alert }
+		func (*Client) Alerts() []mesh.Alert { return nil }`
 	released := writeModule(t, map[string]string{
 		"client/client.go": client + `; func (*Client) Close() {}`,
 		"server/server.go": "package server; func Run() {}",
@@ -171,6 +184,8 @@ func TestOnlyNamesThatClientReachesAreCompared(t *testing.T) {
 			type Gate struct{ Min Severity }
 			func (Severity) String() string { return "" }
 			func (*Alert) Passes(Gate) bool { return false }
+			func (Alert) Merge() {}
+			func (Gate) Admits() {}
 			func Parse(string) {}
 			func Decide() {}`,
 	})
@@ -179,10 +194,13 @@ func TestOnlyNamesThatClientReachesAreCompared(t *testing.T) {
 		"mesh/mesh.go": `package mesh
 			type Alert struct { Severity Severity }
 			type Severity string
+			type Gate struct{}
+			func (*Alert) Passes(Gate) bool { return false }
 			const High Severity = "severe"`,
 	})
 	want := []string{
 		"client.(*Client).Close: removed",
+		"client.Raised.Title: removed",
 		"mesh.Alert.Title: removed",
 		`mesh.High: value changed from "high" to "severe"`,
 		"mesh.Low: removed",

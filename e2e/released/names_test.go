@@ -67,7 +67,7 @@ func nameBreaks(t *testing.T, names []string, releasedDir, currentDir string) (b
 			continue
 		}
 		for _, change := range apidiff.Changes(was, now).Changes {
-			if !change.Compatible && !promised.isFreeMethod(path, change.Message) {
+			if !change.Compatible && !promised.isFreeMember(path, change.Message) {
 				breaks = append(breaks, name+"."+change.Message)
 			}
 		}
