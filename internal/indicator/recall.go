@@ -7,7 +7,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// A site ends the sharing of an indicator that has become amber+strict or red with a recall. See
+// With a recall, a site ends the sharing of an indicator that has become amber+strict or red. See
 // docs/adr/0048-a-recall-names-entries.md.
 
 // MaxRecalled is the highest number of entries that one recall names.
