@@ -138,7 +138,6 @@ func (m *mesh) raising(rate int) (enough func()) {
 }
 
 func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
-	t.Parallel() // the tests mostly wait
 	runDirect(t, options{})
 }
 
@@ -152,6 +151,8 @@ func TestSixSitesWithStandbyLoseNoAlert(t *testing.T) {
 	runDirect(t, options{sites: 6, standby: true, large: []string{"site-e", "site-f"}, heartbeat: 5, compare: 15})
 }
 
+// runDirect and [runRelayed] need the machine for themselves, so their tests are not parallel. A site with SQLite that
+// lacks processor time stores heartbeats late. It then takes its hub for offline, and relay mode never begins.
 func runDirect(t *testing.T, o options) {
 	p, w := wanted(t), wishes(t)
 	o.programs, o.postgres, o.seed, o.isWhole = p, true, w.seed, true
@@ -170,7 +171,6 @@ func runDirect(t *testing.T, o options) {
 // This test does the same as [TestAdmittedAlertsReachPeersOnceInDirectMode], but in relay mode. The sites switch to
 // relay mode and back one after another while alerts are created.
 func TestAdmittedAlertsReachPeersOnceInRelayMode(t *testing.T) {
-	t.Parallel()
 	runRelayed(t, false)
 }
 
@@ -293,8 +293,8 @@ func (m *mesh) passes(byHub bool) {
 	})
 }
 
+// This test is not parallel, because its burst uses all processors.
 func TestAlertsArriveWithinMinuteAfterInterruption(t *testing.T) {
-	t.Parallel()
 	const count, cut = 5000, 15 * time.Second
 	m := up(t, options{programs: wanted(t), seed: 1})
 	from := m.site("site-b")

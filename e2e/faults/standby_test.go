@@ -27,7 +27,6 @@ import (
 )
 
 func TestMeshWithStandbyLosesNoAlert(t *testing.T) {
-	// Not in parallel with other meshes: if SQLite lacks processor time, heartbeats are late and relay mode never begins.
 	t.Run("direct", func(t *testing.T) { runDirect(t, options{standby: true}) })
 	t.Run("relay", func(t *testing.T) { runRelayed(t, true) })
 }
