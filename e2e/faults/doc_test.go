@@ -8,7 +8,7 @@
 // proxies. Each raises 20 alerts per second with all severities and labels, every tenth twice. They also write notes,
 // attach files and offer cases.
 //
-//	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 40m ./e2e/faults
+//	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 2h ./e2e/faults
 //
 // The suite needs Linux, PostgreSQL and two idle processors. The faults disk-full and disk-freed need root to mount a
 // disk. These variables change a run:
