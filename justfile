@@ -85,7 +85,7 @@ test-all:
 
 # Run the fault suite: three sites, and random faults from a seed (e2e/faults/doc_test.go).
 faults for="5m" seed="":
-    AURORAMESH_FAULTS=1 AURORAMESH_FAULTS_FOR={{for}} AURORAMESH_FAULTS_SEED={{seed}} go test -v -count=1 -timeout 20m ./e2e/faults
+    AURORAMESH_FAULTS=1 AURORAMESH_FAULTS_FOR={{for}} AURORAMESH_FAULTS_SEED={{seed}} go test -v -count=1 -timeout 2h ./e2e/faults
 
 # Test two deployed sites without containers, with two processes per function.
 deployed:
