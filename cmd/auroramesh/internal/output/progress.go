@@ -34,11 +34,15 @@ func (p *Progress) Begin(size int64) { p.begin(size, progressbar.OptionShowBytes
 // BeginCount starts the bar for a number of items, or -1 if it is unknown.
 func (p *Progress) BeginCount(items int64) { p.begin(items, progressbar.OptionShowCount()) }
 
-// BeginRows starts the bar for an unknown number of rows, and returns the function that counts further ones.
+// BeginRows starts the bar for an unknown number of rows, and returns the function that counts further ones. Until it
+// is called, the bar is only a spinner.
 func (p *Progress) BeginRows() (add func(rows int64)) {
-	p.begin(-1, progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("rows"))
+	p.begin(-1)
 	var done int64
 	return func(rows int64) {
+		if done == 0 {
+			p.begin(-1, progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("rows"))
+		}
 		done += rows
 		p.Set(done)
 	}
@@ -53,7 +57,7 @@ func (p *Progress) BeginWait() (end func()) {
 	timer := time.AfterFunc(waitDelay, func() {
 		defer close(begun)
 		if shownBars.Load() == 0 {
-			p.begin(-1, progressbar.OptionSetRenderBlankState(true))
+			p.begin(-1)
 		}
 	})
 	return func() {
@@ -72,7 +76,7 @@ func (p *Progress) begin(size int64, unit ...progressbar.Option) {
 	shownBars.Add(1)
 	p.bar = progressbar.NewOptions64(size, append(unit, progressbar.OptionSetWriter(p.w),
 		progressbar.OptionSetDescription(p.doing), progressbar.OptionSetWidth(30),
-		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionSetRenderBlankState(true),
 		progressbar.OptionClearOnFinish())...)
 }
 
