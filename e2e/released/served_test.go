@@ -291,12 +291,17 @@ func (s *site) waitForSource(t *testing.T, alerts int64) {
 func TestThreeSitesOpenNoPageInRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	released, current := newest.binary(t), currentBinary(t)
-	var requests atomic.Int32
+	var isUpgrading atomic.Bool
+	var quiet atomic.Int32 // requests since the last page
 	pager := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		if body, err := io.ReadAll(req.Body); err == nil && string(body) != "[]" {
+		switch body, err := io.ReadAll(req.Body); {
+		case err != nil || string(body) == "[]":
+			quiet.Add(1)
+		case isUpgrading.Load():
 			t.Errorf("the pager has got %s", body)
+		default:
+			quiet.Store(0)
 		}
-		requests.Add(1)
 	}))
 	t.Cleanup(pager.Close)
 	file := filepath.Join(t.TempDir(), "notify.yaml")
@@ -312,11 +317,20 @@ func TestThreeSitesOpenNoPageInRollingUpgrade(t *testing.T) {
 	for _, id := range []federation.SiteID{"site-b", "site-c"} {
 		sites = append(sites, start(joinSite(t, newest, released, sites[0], id)))
 	}
+	// A site that has just joined holds its alerts until it has the policy, and pages if that takes long.
+	natstest.Within(t, sitetest.Timeout, "no site holds its alerts", func() bool {
+		topology, err := sites[0].api.Topology(t.Context())
+		return err == nil && len(topology.Sites) == len(sites) &&
+			!slices.ContainsFunc(topology.Sites, func(s federation.Site) bool { return s.Hold() != "" })
+	})
+	quiet.Store(0)
+	natstest.Eventually(t, "no site has paged for 10 s", func() bool { return quiet.Load() >= 3*2 })
+	isUpgrading.Store(true)
 	for i, s := range slices.Backward(sites) {
 		s.waitForHealthyLinks(t, 2)
 		s.stop(t)
 		sites[i] = serveSite(t, current, s)
-		want := requests.Load() + 3*10
-		natstest.Eventually(t, "each site has sent its state for 50 s", func() bool { return requests.Load() >= want })
+		want := quiet.Load() + 3*10
+		natstest.Eventually(t, "each site has sent its state for 50 s", func() bool { return quiet.Load() >= want })
 	}
 }
