@@ -58,6 +58,10 @@ func (r *run) check(s step) bool {
 			r.keepViews(j.views)
 		}
 		r.resumeLostRules(j.views)
+		if dead == "" && time.Since(began) > rosterTime && r.isLateSiteForgotten() {
+			r.inviteLateSiteAgain()
+			began = time.Now()
+		}
 		if r.mayTakeMinutes() && dead == "" && skips < 2 && time.Since(began) > time.Duration(skips+1)*patience/4 {
 			r.advance(5*time.Minute + 30*time.Second)
 			skips++
@@ -88,6 +92,27 @@ func (r *run) resumeLostRules(all views) {
 			return
 		}
 	}
+}
+
+// rosterTime is the time in which a restored primary learns of later joins from its peers.
+const rosterTime = 20 * time.Second
+
+// isLateSiteForgotten reports whether only the lost machine of the primary has known the late site.
+func (r *run) isLateSiteForgotten() bool {
+	if r.sites[lateSite] == nil || r.restored.site != primarySite || !r.restored.isWiped {
+		return false
+	}
+	hasMet := func(s *historySite) bool { return s.id != lateSite && r.get(s, "/api/v1/sites/"+lateSite, nil) }
+	return !slices.ContainsFunc(r.workingSites(), hasMet) &&
+		!strings.Contains(r.sites[primarySite].Run("authority", "list"), "\n"+lateSite+" ")
+}
+
+// inviteLateSiteAgain does what restore.md asks of the operator if the restored primary lacks a site.
+func (r *run) inviteLateSiteAgain() {
+	late := r.sites[lateSite]
+	late.Stop()
+	late.Join(r.sites[primarySite].Site, "--hub", late.Line.Addr())
+	r.start(late)
 }
 
 // judge compares what the sites show with the model.
