@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"bytes"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 )
 
 // must returns a function that returns v, or ends the test if err is not nil.
@@ -136,12 +138,15 @@ func cells(t *testing.T, db *sql.DB, query string) (all []string) {
 // streamsWith returns the streams of site i that contain a text.
 func (m mesh) streamsWith(t *testing.T, i int, text string) (found []string) {
 	t.Helper()
+	// Without a deadline, the list ends with an error after five seconds, which include the time of this loop.
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
 	js := m.reader(t, i).JetStream()
-	streams := js.ListStreams(t.Context())
+	streams := js.ListStreams(ctx)
 	for info := range streams.Info() {
-		s := must(js.Stream(t.Context(), info.Config.Name))(t)
+		s := must(js.Stream(ctx, info.Config.Name))(t)
 		for sequence := max(info.State.FirstSeq, 1); sequence <= info.State.LastSeq; sequence++ {
-			msg, err := s.GetMsg(t.Context(), sequence)
+			msg, err := s.GetMsg(ctx, sequence)
 			if !errors.Is(err, jetstream.ErrMsgNotFound) && bytes.Contains(must(msg, err)(t).Data, []byte(text)) {
 				found = append(found, info.Config.Name)
 				break

@@ -29,6 +29,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -168,18 +169,19 @@ func (w growthWalk) pauseSchedules(s *demo.Site) map[string]func() {
 	t.Cleanup(nc.Close)
 	js, err := jetstream.New(nc)
 	must(t, err)
-	stream, err := js.Stream(ctx, subject.TickStream(s.ID().ID))
+	schedules, err := js.Stream(ctx, subject.TickStream(s.ID().ID))
 	must(t, err)
-	all := stream.ListConsumers(ctx)
-	for c := range all.Info() {
+	all, err := stream.Consumers(ctx, schedules)
+	must(t, err)
+	for _, c := range all {
 		await := func(ok func(*jetstream.ConsumerInfo) bool) {
 			plaintest.Within(t, plaintest.Limit, "the tick of "+c.Name, func() bool {
-				now, err := stream.Consumer(ctx, c.Name)
+				now, err := schedules.Consumer(ctx, c.Name)
 				return err == nil && ok(now.CachedInfo())
 			})
 		}
 		pause := func() {
-			_, err := stream.PauseConsumer(ctx, c.Name, time.Now().Add(time.Hour))
+			_, err := schedules.PauseConsumer(ctx, c.Name, time.Now().Add(time.Hour))
 			must(t, err)
 			await(func(i *jetstream.ConsumerInfo) bool { return i.NumAckPending == 0 })
 		}
@@ -192,7 +194,7 @@ func (w growthWalk) pauseSchedules(s *demo.Site) map[string]func() {
 				}
 				sent, err := js.Publish(ctx, c.Config.FilterSubject, []byte("extra"))
 				must(t, err)
-				_, err = stream.ResumeConsumer(ctx, c.Name)
+				_, err = schedules.ResumeConsumer(ctx, c.Name)
 				must(t, err)
 				await(func(i *jetstream.ConsumerInfo) bool {
 					return i.Delivered.Stream >= sent.Sequence && (!isPager || w.pages.Load() > before)
@@ -201,8 +203,8 @@ func (w growthWalk) pauseSchedules(s *demo.Site) map[string]func() {
 			})
 		}
 	}
-	if all.Err() != nil || len(ticks) == 0 {
-		t.Fatalf("%s has %d schedules: %v", s.ID().ID, len(ticks), all.Err())
+	if len(ticks) == 0 {
+		t.Fatalf("%s has no schedules", s.ID().ID)
 	}
 	return ticks
 }
