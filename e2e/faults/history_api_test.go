@@ -141,6 +141,7 @@ type view struct {
 	release    *federation.FollowedRelease
 	problems   []federation.SiteProblem
 	texts      map[string]string // by the text of a step, one place that has it
+	inAlerts   map[string]string // those of texts that the alerts themselves have
 }
 
 // views are the views of the working sites, by their ID.
@@ -182,6 +183,7 @@ func (r *run) view(site *historySite) *view {
 	}
 	var list ask.List[federation.Alert]
 	read("/api/v1/alerts?limit=200&query=status:all", &list)
+	v.inAlerts = maps.Clone(v.texts)
 	for _, a := range list.Items {
 		shown := shownAlert{Alert: a}
 		if read("/api/v1/alerts/"+a.ID+"/timeline", &shown.timeline) {

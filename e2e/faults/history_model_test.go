@@ -343,8 +343,13 @@ func (m *model) facts() []*fact {
 // wentBack notes a restore. The site can lose its later work unless a peer shows it. It keeps its restrictions, except
 // on a new machine.
 func (m *model) wentBack(r restoration, peers views) {
-	isShown := func(text string) bool {
-		return slices.ContainsFunc(peers.sites(), func(site string) bool { return peers[site].texts[text] != "" })
+	isShown := func(f *fact) bool {
+		return slices.ContainsFunc(peers.sites(), func(site string) bool {
+			if f.is("edit") || f.is(recordSteps...) { // recovery.md: only shared alerts return, not their copies in cases
+				return peers[site].inAlerts[f.text] != ""
+			}
+			return peers[site].texts[f.text] != ""
+		})
 	}
 	for _, f := range m.facts() {
 		if f.site != r.site || f.number < r.backupAt {
@@ -357,7 +362,7 @@ func (m *model) wentBack(r restoration, peers views) {
 			// recovery.md: if an alert returns, the stricter label remains.
 			f.isDoubtful = f.isDoubtful || r.isWiped || f.is("policy") || f.isLooser
 		} else {
-			f.isDoubtful = f.isDoubtful || f.text == "" || !isShown(f.text)
+			f.isDoubtful = f.isDoubtful || f.text == "" || !isShown(f)
 		}
 		m.lostFiles[f.sha256] = true
 	}
