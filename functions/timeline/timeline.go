@@ -101,12 +101,16 @@ func (t timeline) entries(ctx context.Context, of ask.AlertID) (ask.AlertTimelin
 }
 
 // mergeFunctionNotes keeps only the first of the identical notes that an own function has written at several sites.
+// A note that must stay at this site is not identical to a shared one.
 func mergeFunctionNotes(items []ask.TimelineEntry) []ask.TimelineEntry {
-	type note struct{ function, text string }
+	type note struct {
+		function, text string
+		isShareable    bool
+	}
 	first := map[note]int{} // index in merged
 	merged := items[:0]
 	for _, e := range items {
-		var n note
+		n := note{isShareable: e.TLP.OrDefault().Shareable()}
 		if e.SignatureVerified {
 			n.function, n.text = e.FunctionNote()
 		}
