@@ -116,6 +116,9 @@ func (r reconciler) compareCopies(ctx context.Context, to receiver, copies []fed
 	if err == nil {
 		lost, err = r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, lost)
 	}
+	if err == nil {
+		lost, err = r.withIncomplete(ctx, to.peer, lost, copies)
+	}
 	return lost, admitted, err
 }
 

@@ -212,8 +212,12 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 		return ask.CompareAnswer{}, err
 	}
 	ahead, err := r.lostHere(ctx, diff.Ahead)
+	if err != nil {
+		return ask.CompareAnswer{}, err
+	}
+	wanted, err := r.withIncomplete(ctx, to.peer, ahead, q.Page.Held)
 	return ask.CompareAnswer{
-		Extra: len(ahead), Lost: ahead, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost), Excluded: excluded,
+		Extra: len(ahead), Lost: wanted, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost), Excluded: excluded,
 	}, err
 }
 

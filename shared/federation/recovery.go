@@ -92,7 +92,10 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	a.Version, a.Status, a.UpdatedAt = received.Version, received.Origin.Status, received.Origin.UpdatedAt
 	a.Occurrences, a.AssetsTotal = received.Occurrences, received.AssetsTotal
 	a.FirstSeenAt, a.LastSeenAt = received.FirstSeenAt, received.LastSeenAt
-	a.RecoveredFrom, a.Tracking.Finding, a.Tracking.LastContent = from, r.ID, s.LastContent
+	a.RecoveredFrom, a.Tracking.Finding = from, r.ID
+	if s.LastContent != nil {
+		a.Tracking.Recovery = WithheldRecovery{ContentVersion: s.LastContent.Version, Status: a.Status}
+	}
 	if a.Status.closes() {
 		a.ClosedAt = &received.Origin.UpdatedAt
 	}
@@ -112,12 +115,15 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 // Recover returns a local alert after a peer has returned a version of it, and whether that changes the local alert.
 // For each field, the later change counts, but the assets of both remain. So do the stricter label and a retraction. If
 // the result differs from the returned version, it gets a higher version number, so that the peers get it.
+//
+// A retraction has no content, so peers with the same version can return different content. The newest one counts.
 func (a Alert) Recover(returned Alert) (Alert, bool) {
-	if returned.Version <= a.Version {
+	hasProvenContent := !returned.Withheld() || returned.MayLackContent()
+	hasNewerContent := hasProvenContent && returned.contentVersion() > a.contentVersion()
+	if returned.Version <= a.Version && !hasNewerContent {
 		return a, false
 	}
 	next := returned
-	hasNewerContent := returned.Tracking.LastContent != nil && returned.Tracking.LastContent.Version > a.Version
 	if returned.Withheld() && hasNewerContent && !a.TLP.OrDefault().Shareable() {
 		next.TLP = a.TLP // the peer does not know which of the two strict labels it was
 	}
@@ -136,13 +142,20 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 			f.set(&next, a)
 		}
 	}
+	recovery := a.Tracking.Recovery
+	if recovery.HasLastSeverity {
+		next.Severity = a.Severity
+	}
+	if returned.Version >= a.Version {
+		recovery.Status = returned.Status
+	}
 	isClosedUnseen := next.Status.closes() && !a.Status.closes() && a.mayBeWorseSince(returned.UpdatedAt)
 	if isClosedUnseen {
 		next.Status, next.ClosedAt = a.Status, nil
 	}
 	isWorse := next.Severity.Rank() > a.Severity.Rank() || next.AssetsTotal > a.AssetsTotal
-	if isWorse && a.Status.closes() && !returned.Status.closes() { // its closer has seen only the restored version
-		next.Status, next.ClosedAt = returned.Status, nil
+	if isWorse && a.Status.closes() && !recovery.Status.closes() { // its closer has seen only the restored version
+		next.Status, next.ClosedAt = recovery.Status, nil
 	}
 	if a.TLP.OrDefault().Stricter(next.TLP.OrDefault()) {
 		next.TLP = a.TLP
@@ -153,11 +166,16 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	if next = next.without(a.Erased); !reflect.DeepEqual(next, asReturned) {
 		next.Version++
 	}
+	next.Version = max(next.Version, a.Version)
 	if a.UpdatedAt.After(next.UpdatedAt) {
 		next.UpdatedAt = a.UpdatedAt
 	}
 	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
+	if recovery.ContentVersion = a.contentVersion(); hasNewerContent {
+		recovery.ContentVersion = returned.contentVersion()
+	}
+	next.Tracking.Recovery = recovery
 	next.noteStatusKnown(returned.UpdatedAt)
 	next.NoteSeverity(a, next.UpdatedAt)
 	if a.SharedSeverity.Rank() > next.SharedSeverity.Rank() {
@@ -165,6 +183,29 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	}
 	next.noteShared(next.UpdatedAt)
 	return next, true
+}
+
+// WithheldRecovery is what the origin needs to merge the copies that several peers return of a withheld alert.
+type WithheldRecovery struct {
+	// ContentVersion is the version whose content the alert has, or 0 if no peer has returned any.
+	ContentVersion int `json:"content_version,omitempty"`
+	// Status is that of the highest version that a peer has returned.
+	Status AlertStatus `json:"status,omitempty"`
+	// HasLastSeverity is set if the severity has returned with the restriction that withholds the alert. No peer then has
+	// a later one.
+	HasLastSeverity bool `json:"has_last_severity,omitempty"`
+}
+
+// MayLackContent reports whether a withheld local alert has the content that a peer has returned. That peer may have
+// missed the last changes before the alert was taken back.
+func (a Alert) MayLackContent() bool { return a.Withheld() && a.Tracking.Recovery.ContentVersion > 0 }
+
+// contentVersion returns the version whose content a local alert has.
+func (a Alert) contentVersion() int {
+	if a.MayLackContent() {
+		return a.Tracking.Recovery.ContentVersion
+	}
+	return a.Version
 }
 
 // mergedFields are the fields that [Alert.Recover] merges by the time of their last change.
@@ -274,6 +315,7 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
 	}
+	a.Tracking.Recovery.HasLastSeverity = r.Severity != "" && a.Withheld()
 	a.ShareAt = new(now.UTC().Truncate(time.Microsecond).Add(RecoveryDelay))
 	return a
 }

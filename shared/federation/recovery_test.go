@@ -133,6 +133,63 @@ func TestNewerChangeWinsAfterRestore(t *testing.T) {
 	}
 }
 
+func TestNewestContentOfTakenBackAlertReturnsInAnyOrder(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	edited := mustApply(t, backup, federation.AlertPatch{Title: new("edited")})
+	worse := mustApply(t, edited, federation.AlertPatch{Severity: federation.Critical})
+	for _, p := range []federation.AlertPatch{{TLP: federation.TLPRed}, {Retraction: "a test"}} {
+		p.Status = federation.Resolved
+		last := mustApply(t, worse, p)
+		copies := map[string]federation.Alert{
+			"oldest":        recovered(t, returned(t, backup, last)).Alert,
+			"older":         recovered(t, returned(t, edited, last)).Alert,
+			"newest":        recovered(t, returned(t, worse, last)).Alert,
+			"not yet taken": recovered(t, returned(t, worse)).Alert,
+		}
+		for _, order := range [][]string{
+			{"oldest", "older", "newest"}, {"newest", "older", "oldest"}, {"older", "newest", "oldest"},
+			{"oldest", "not yet taken", "older"}, {"not yet taken", "older"},
+		} {
+			for start, got := range map[string]federation.Alert{"backup": backup, "missing alert": copies[order[0]]} {
+				for _, name := range order {
+					got, _ = got.Recover(copies[name])
+				}
+				hasAll := got.Title == worse.Title && got.Severity == worse.Severity && got.Status == last.Status
+				if !hasAll || !got.Withheld() || got.Version != last.Version {
+					t.Errorf("%s, then %q: got %+v, want %+v", start, order, got, last)
+				}
+			}
+		}
+	}
+}
+
+func TestSeveritySetWhileWithheldSurvivesReturnedContent(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	edited := mustApply(t, backup, federation.AlertPatch{Title: new("edited")})
+	red := mustApply(t, edited, federation.AlertPatch{TLP: federation.TLPRed})
+	for _, want := range []federation.Severity{federation.Critical, federation.Low} {
+		got := backup.Restrict(mustApply(t, red, federation.AlertPatch{Severity: want}).Restriction(), noon.Add(time.Hour))
+		for _, content := range []federation.Alert{backup, edited} {
+			got, _ = got.Recover(recovered(t, returned(t, content, red)).Alert)
+		}
+		if got.Severity != want || got.Title != edited.Title {
+			t.Errorf("got %q with the severity %s, want %q with %s", got.Title, got.Severity, edited.Title, want)
+		}
+	}
+}
+
+func TestOlderContentDoesNotReturnAfterAlertWasSharedAgain(t *testing.T) {
+	backup := fullAlert(t).Alert("0192-b", noon)
+	red := mustApply(t, backup, federation.AlertPatch{TLP: federation.TLPRed})
+	restored, _ := backup.Recover(recovered(t, returned(t, backup, red)).Alert)
+	shared := mustApply(t, restored, federation.AlertPatch{TLP: federation.TLPAmber})
+	edited := mustApply(t, shared, federation.AlertPatch{Title: new("the peer has missed this")})
+	last := mustApply(t, edited, federation.AlertPatch{TLP: federation.TLPRed})
+	if got, isChanged := last.Recover(recovered(t, returned(t, shared, last)).Alert); isChanged {
+		t.Errorf("the older content has changed the alert to %+v", got)
+	}
+}
+
 func TestReturnedVersionMergesByField(t *testing.T) {
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", at)

@@ -32,4 +32,7 @@ func (a Alert) NextVersion(at time.Time) (next Alert, due bool) {
 func (a *Alert) noteShared(at time.Time) {
 	a.ShareAt = nil
 	a.Tracking.SharedOccurrences, a.Tracking.SharedAt = a.Occurrences, at
+	if !a.Withheld() { // this version has its own content
+		a.Tracking.Recovery = WithheldRecovery{}
+	}
 }
