@@ -7,11 +7,11 @@
 //     Records in the format of a sensor enter in functions/gateway/ingest.go, or in functions/sources/raise.go.
 //  2. functions/alertintake/alertintake.go gets the requests (ask.RaiseRequest), and stores them in one transaction.
 //  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
-//     messages that the gates admit. Then the client gets its response.
+//     messages that the gates admit, for which it calls alertintake back. Then the client gets its response.
 //  4. functions/alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
 //     They wait in the stream of the site, at which peeradmit has created the consumers of each peer.
 //  5. At the peer, functions/alertsink/alertsink.go pulls the alert (federation.SharedAlert) and applies the inbound
-//     gate. Before that, shared/function/signed.go has verified its signature.
+//     gate. Before that, shared/function/proof.go has verified its signature.
 //  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
 //     A unique index prevents a second copy.
 //
@@ -23,8 +23,8 @@
 //
 //  1. functions/heartbeat/heartbeat.go counts the heartbeat (federation.Gossip) in the row of its site, adds its
 //     problems, lets each topic in functions/internal/gossip fill it, and publishes it.
-//  2. At the peer, functions/healthsink/healthsink.go gets it after its signature is verified. One without news waits
-//     in buffer.go for a few seconds.
+//  2. At the peer, functions/healthsink/healthsink.go gets it after shared/function/onbatch.go has verified its
+//     signature. One without news waits in buffer.go for a few seconds.
 //  3. internal/store/meshdb/gossip.go stores its fields as a site and a link. Each topic then reacts to it.
 package functions
 

@@ -6,7 +6,7 @@
 //	aurora.federation.echo.<site_id>          echo requests to a site, for the latency
 //	aurora.federation.refused.<site_id>       a server rejected the leafnode of this site
 //	aurora.federation.reconcile.<origin>.<peer>.<step>
-//	                                          requests of a reconciliation
+//	                                          requests of a reconciliation, and heartbeats for one peer
 //	aurora.federation.ack.<stream>.<consumer>.<...>
 //	                                          acknowledgements of a peer
 //	aurora.alerts.federation.<severity>       shared alerts, captured by the origin's stream
