@@ -110,6 +110,8 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	attack.RawLog = "<script> & \u2028 \u00e4" // encoders differ in these characters, and the signature covers the bytes
 	m.note(t, origin, m.raise(t, origin, attack).ID, "last note")
 	m.awaitTimeline(t, attack.Title, 1, hub)
+	m.arrives(t, hub, gated.Title) // alerts can arrive in any order
+	m.arrives(t, hub, "unwanted")
 	m.Sites[origin].Line.Set(linkproxy.Cut)
 
 	atHub := m.arrives(t, hub, attack.Title)[0].ID
