@@ -309,6 +309,23 @@ func TestConcurrentEnrolKeepsAllSites(t *testing.T) {
 	}
 }
 
+func TestConnectWaitsForSlowHandshake(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t)
+	dir := enrol.Dir(filepath.Join(m.dir, "site-a"))
+	key, err := natsgo.NkeyOptionFromSeed(dir.File("functions.nk"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := natstest.LinkProxy(t, m.hub.Addr().String())
+	line.Delay(natsgo.DefaultTimeout / 5) // the handshake crosses the line five times
+	nc, err := dir.Connect("tls://"+line.Addr(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nc.Close()
+}
+
 func TestApplyReportsStoppedServerAsUnavailable(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)

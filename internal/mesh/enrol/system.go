@@ -91,6 +91,10 @@ func connectWith(key, dir, name, url string) (*natsgo.Conn, error) {
 	return nc, nil
 }
 
+// handshakeTimeout is the time that the servers allow for a TLS handshake. A busy machine can need more than the two
+// seconds that are the default of the client.
+const handshakeTimeout = 5 * time.Second
+
 // Connect opens a connection to the NATS server of the directory, for a short task. It does not reconnect. Of
 // several URLs, it uses that of another server only if its own does not answer.
 func (d Dir) Connect(url string, credentials natsgo.Option) (*natsgo.Conn, error) {
@@ -107,7 +111,8 @@ func (d Dir) Connect(url string, credentials natsgo.Option) (*natsgo.Conn, error
 	connect := func(now func() time.Time) (*natsgo.Conn, error) {
 		for attempt := 1; ; attempt++ {
 			nc, err := natsgo.Connect(url, credentials, natsgo.Secure(&tls.Config{MinVersion: tls.VersionTLS13, Time: now}),
-				natsgo.RootCAs(d.File(authority.CertFile)), natsgo.Name("auroramesh site"), natsgo.NoReconnect())
+				natsgo.RootCAs(d.File(authority.CertFile)), natsgo.Name("auroramesh site"), natsgo.NoReconnect(),
+				natsgo.Timeout(handshakeTimeout))
 			// A reload closes the connections that have not authenticated yet.
 			if !errors.Is(err, natsgo.ErrAuthorization) && !errors.Is(err, natsgo.ErrTLS) || attempt == connectAttempts {
 				return nc, err
