@@ -7,7 +7,7 @@
 //     Records in the format of a sensor enter in functions/gateway/ingest.go, or in functions/sources/raise.go.
 //  2. functions/alertintake/alertintake.go gets the requests (ask.RaiseRequest), and stores them in one transaction.
 //  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
-//     messages that the gates admit, for which it calls alertintake back. Then the client gets its response.
+//     messages that the gates admit. A callback of alertintake creates them. Then the client gets its response.
 //  4. functions/alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
 //     They wait in the stream of the site, at which peeradmit has created the consumers of each peer.
 //  5. At the peer, functions/alertsink/alertsink.go pulls the alert (federation.SharedAlert) and applies the inbound

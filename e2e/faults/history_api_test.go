@@ -141,7 +141,7 @@ type view struct {
 	release    *federation.FollowedRelease
 	problems   []federation.SiteProblem
 	texts      map[string]string // by the text of a step, one place that has it
-	inAlerts   map[string]string // those of texts that the alerts themselves have
+	inAlerts   map[string]string // like texts, but only from the list of alerts
 }
 
 // views are the views of the working sites, by their ID.

@@ -185,7 +185,7 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	return next, true
 }
 
-// WithheldRecovery is what the origin needs to merge the copies that several peers return of a withheld alert.
+// WithheldRecovery is the state with which the origin merges the returned copies of a withheld alert.
 type WithheldRecovery struct {
 	// ContentVersion is the version whose content the alert has, or 0 if no peer has returned any.
 	ContentVersion int `json:"content_version,omitempty"`

@@ -1,8 +1,8 @@
 // Package health declares each check of a running site, once.
 //
 // The function topologyquery runs all of them for the list of problems. /health runs those that need no database, so
-// that it also works without that function. The command doctor runs those in its own list itself, also at a stopped
-// site, and asks the running site for the others.
+// that it also works without that function. The command doctor runs the checks in its list, also at a stopped site. It
+// gets the results of the others from the running site.
 package health
 
 import (
