@@ -249,47 +249,6 @@ func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids 
 	return r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
 }
 
-// recoverAlerts stores alerts that this site has lost and that a peer returns. This happens after this site has
-// restored an older database.
-func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (ask.None, error) {
-	from, err := r.askingReceiver(ctx)
-	if err != nil {
-		return ask.None{}, err
-	}
-	if err := r.checkBeforeReturn(ctx, from.peer); err != nil || r.waitsForWholeCopies(from) {
-		return ask.None{}, err
-	}
-	rules, err := r.store.CompareGates(ctx, r.bus.Site().ID, from.gates, r.now())
-	if err != nil {
-		return ask.None{}, err
-	}
-	var returned []federation.Record
-	for _, s := range q.Items {
-		if !r.bus.IsOwnAlert(s) {
-			r.log.WarnContext(ctx, "returned alert rejected, because this site has not shared it in this form",
-				"peer", from.peer, "alert", s.OriginID, "version", s.AlertVersion)
-			continue
-		}
-		if s.LastContent != nil && (s.Retraction == nil || !r.bus.IsOwnAlert(s.BeforeRetraction())) {
-			s.LastContent = nil
-		}
-		record, err := s.Recovered(from.peer, rules.ProvenSeverity(from.peer, s.RaisedAt))
-		if err != nil {
-			return ask.None{}, fmt.Errorf("decoding a returned alert: %w", err)
-		}
-		returned = append(returned, record)
-	}
-	if err := r.recovery.BeforeReturn(ctx, returned); err != nil {
-		return ask.None{}, err
-	}
-	n, err := r.store.RecoverAlerts(ctx, r.bus.Site().ID, returned, r.now())
-	if err != nil || n == 0 {
-		return ask.None{}, err
-	}
-	r.log.InfoContext(ctx, "alerts recovered", "peer", from.peer, "alerts", n)
-	return ask.None{}, errors.Join(r.recovery.Count(ctx, from.peer, n), r.bus.Wake(ask.AlertRelay))
-}
-
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or
 // they are in the stream and not every puller has acknowledged them. While this site holds its alerts, all of them
 // count as being on their way.

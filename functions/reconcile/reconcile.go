@@ -82,7 +82,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
 		confirmed: &confirmed{}, recentRoutes: routecache.New(st.Routes, st.Peers),
-		lost: &lostState{}, firstStripped: new(atomic.Pointer[time.Time]),
+		lost: &lostState{}, firstStripped: new(atomic.Pointer[strippedReturn]),
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -134,8 +134,8 @@ type reconciler struct {
 	confirmed     *confirmed
 	recentRoutes  routecache.Read
 	lost          *lostState
-	firstStripped *atomic.Pointer[time.Time] // when a peer has first returned copies without some IOCs
-	keptTokens    *sync.Map                  // by peer, the token that it has last confirmed
+	firstStripped *atomic.Pointer[strippedReturn]
+	keptTokens    *sync.Map // by peer, the token that it has last confirmed
 }
 
 // backfillStart returns the start of the period that a full reconciliation covers.

@@ -3,10 +3,12 @@ package reconcile_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -107,15 +109,71 @@ func TestOriginWaitsForWholeCopyBeforeItAcceptsStrippedOne(t *testing.T) {
 	bus := startAt(t, now, s, origin, st, rarely)
 	asker := newBus(t, natstest.Bus(t, s, peer, "peer"), natstest.Identity(peer), peer)
 	keepTokens(t, asker)
-	for _, isAccepted := range []bool{false, false, true} {
+	for _, step := range []struct {
+		seconds    int64
+		isAccepted bool
+	}{{0, false}, {30, false}, {2 * 3600, true}} { // the peer may reconcile only once per hour
+		isAccepted := step.isAccepted
+		seconds.Store(step.seconds)
 		request := ask.ReturnedAlerts{Items: []federation.SharedAlert{share(t, bus, lostAlert("stripped"))}}
-		if _, err := function.Ask(t.Context(), asker, origin, ask.ReconcileReturn(peer), request); err != nil {
-			t.Fatal(err)
+		_, err := function.Ask(t.Context(), asker, origin, ask.ReconcileReturn(peer), request)
+		if isAccepted && err != nil || !isAccepted && !fault.Is(err, fault.Unavailable) { // the peer must not conclude
+			t.Errorf("after %d s, the return ends with %v; want it accepted: %t", seconds.Load(), err, isAccepted)
 		}
 		if _, err := st.Alert(t.Context(), "stripped"); (err == nil) != isAccepted {
 			t.Errorf("after %d s, reading the alert returns %v; want it stored: %t", seconds.Load(), err, isAccepted)
 		}
-		seconds.Add(30)
+	}
+}
+
+// The origin has got a retracted alert from a peer that had missed an edit, and has ended its recovery since then.
+func TestLatePeerReturnsNewerContentOfRetractedAlert(t *testing.T) {
+	t.Parallel()
+	for name, age := range map[string]time.Duration{"recent": time.Hour, "before the backfill period": 100 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			primary, secondary := startServers(t)
+			from, to, now := newStore(t, origin, peer), newStore(t, peer, origin), time.Now()
+			storetest.AddPeer(t, from, origin, "site-c", now.Add(-2*age))
+			ended := recoverydb.Recovery{
+				From: now.Add(-40 * time.Minute), NoticedAt: now.Add(-20 * time.Minute), FinishedAt: now.Add(-5 * time.Minute),
+				Silent: []federation.SiteID{peer},
+			}
+			if err := from.ChangeRecoveryState(t.Context(), func(s *recoverydb.State) { s.Last = ended }); err != nil {
+				t.Fatal(err)
+			}
+			bus := start(t, primary, origin, from, rarely)
+			first := federation.NewAlert{Title: "first", Severity: federation.High, Source: "test"}.Alert("1", now.Add(-age))
+			edited, errEdit := first.Apply(federation.AlertPatch{Title: new("edited")}, now.Add(-30*time.Minute))
+			// Its time is after that of the recovery, like that of a version from a later restore.
+			retracted, err := edited.Apply(federation.AlertPatch{Retraction: "a test"}, now.Add(-time.Minute))
+			if err := errors.Join(errEdit, err); err != nil {
+				t.Fatal(err)
+			}
+			copyOf := func(a federation.Alert) federation.Alert { return share(t, bus, a).Received("copy", now) }
+			stale, _ := copyOf(first).Supersede(copyOf(retracted))
+			record, err := federation.Returned(stale).Recovered("site-c", "")
+			if err == nil {
+				_, err = from.RecoverAlerts(t.Context(), origin, []federation.Record{record}, now)
+			}
+			for _, a := range []federation.Alert{edited, retracted} {
+				_, errReceive := to.ReceiveAlerts(t.Context(), []federation.Alert{copyOf(a)}, nil)
+				err = errors.Join(err, errReceive)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			awaitReachable(t, secondary, peer, origin)
+			start(t, secondary, peer, to, often)
+			natstest.Eventually(t, "the origin has the edit", func() bool {
+				a, err := from.Alert(t.Context(), "1")
+				return err == nil && a.Title == edited.Title && a.Retraction != nil
+			})
+			if state, err := from.RecoveryState(t.Context()); err != nil || state.Last.IsOpen() {
+				t.Errorf("the return has begun the recovery %+v: %v", state.Last, err)
+			}
+		})
 	}
 }
 

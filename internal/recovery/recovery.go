@@ -120,14 +120,24 @@ func (s Site) Last(ctx context.Context) (recoverydb.Recovery, error) {
 	return state.Last, err
 }
 
-// BeforeReturn begins a recovery if a peer returns alerts that the last one does not explain. This is the only sign if
-// JetStream went back too.
+// BeforeReturn begins a recovery if a peer returns lost versions that the last one does not explain. This is the only
+// sign if JetStream went back too. A version that the site has is no sign: the peer returns it for its content.
 func (s Site) BeforeReturn(ctx context.Context, returned []federation.Record) error {
 	last, err := s.Last(ctx)
-	if err != nil || len(returned) == 0 || last.IsOpen() {
+	if err != nil || last.IsOpen() {
 		return err
 	}
-	oldest := slices.MinFunc(returned, func(a, b federation.Record) int { return a.UpdatedAt.Compare(b.UpdatedAt) })
+	ids := make([]string, len(returned))
+	for i, r := range returned {
+		ids[i] = r.Alert.ID
+	}
+	versions, err := s.store.LocalVersions(ctx, ids)
+	isStored := func(r federation.Record) bool { return r.Alert.Version <= versions[r.Alert.ID] }
+	lost := slices.DeleteFunc(slices.Clone(returned), isStored)
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	oldest := slices.MinFunc(lost, func(a, b federation.Record) int { return a.UpdatedAt.Compare(b.UpdatedAt) })
 	if oldest.UpdatedAt.Before(last.NoticedAt) {
 		return nil
 	}

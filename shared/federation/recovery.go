@@ -93,8 +93,8 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	a.Occurrences, a.AssetsTotal = received.Occurrences, received.AssetsTotal
 	a.FirstSeenAt, a.LastSeenAt = received.FirstSeenAt, received.LastSeenAt
 	a.RecoveredFrom, a.Tracking.Finding = from, r.ID
-	if s.LastContent != nil {
-		a.Tracking.Recovery = WithheldRecovery{ContentVersion: s.LastContent.Version, Status: a.Status}
+	if c := s.LastContent; c != nil {
+		a.Tracking.Recovery = WithheldRecovery{ContentVersion: c.Version, ContentAt: c.UpdatedAt, Status: a.Status}
 	}
 	if a.Status.closes() {
 		a.ClosedAt = &received.Origin.UpdatedAt
@@ -118,52 +118,15 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 //
 // A retraction has no content, so peers with the same version can return different content. The newest one counts.
 func (a Alert) Recover(returned Alert) (Alert, bool) {
-	hasProvenContent := !returned.Withheld() || returned.MayLackContent()
-	hasNewerContent := hasProvenContent && returned.contentVersion() > a.contentVersion()
-	if returned.Version <= a.Version && !hasNewerContent {
+	if returned.Version <= a.Version && !returned.hasNewerContentThan(a) {
 		return a, false
 	}
-	next := returned
-	if returned.Withheld() && hasNewerContent && !a.TLP.OrDefault().Shareable() {
-		next.TLP = a.TLP // the peer does not know which of the two strict labels it was
-	}
-	if returned.Withheld() && !hasNewerContent {
-		next = a
-		next.Version, next.Status, next.ClosedAt = returned.Version, returned.Status, returned.ClosedAt
-		next.UpdatedAt, next.Retraction, next.Attention = returned.UpdatedAt, returned.Retraction, nil
-		next.RecoveredFrom = returned.RecoveredFrom
-		if returned.Retraction == nil && a.TLP.OrDefault().Shareable() {
-			next.TLP = returned.TLP
-		}
-	}
-	asReturned := next
-	for _, f := range mergedFields {
-		if a.Tracking.ChangedAt[f.name].After(returned.UpdatedAt) {
-			f.set(&next, a)
-		}
-	}
-	recovery := a.Tracking.Recovery
-	if recovery.HasLastSeverity {
-		next.Severity = a.Severity
-	}
-	if returned.Version >= a.Version {
-		recovery.Status = returned.Status
-	}
-	isClosedUnseen := next.Status.closes() && !a.Status.closes() && a.mayBeWorseSince(returned.UpdatedAt)
-	if isClosedUnseen {
-		next.Status, next.ClosedAt = a.Status, nil
-	}
-	isWorse := next.Severity.Rank() > a.Severity.Rank() || next.AssetsTotal > a.AssetsTotal
-	if isWorse && a.Status.closes() && !recovery.Status.closes() { // its closer has seen only the restored version
-		next.Status, next.ClosedAt = recovery.Status, nil
-	}
-	if a.TLP.OrDefault().Stricter(next.TLP.OrDefault()) {
-		next.TLP = a.TLP
-	}
-	if next.Retraction == nil {
-		next.Retraction = a.Retraction
-	}
-	if next = next.without(a.Erased); !reflect.DeepEqual(next, asReturned) {
+	recovery := a.recoveryAfter(returned)
+	asReturned := a.asReturned(returned)
+	next := asReturned
+	next.keepLaterChanges(a, returned)
+	next.reopenIfWorseThanClosed(a, returned, recovery.Status)
+	if next = next.withRestrictionsOf(a); !reflect.DeepEqual(next, asReturned) {
 		next.Version++
 	}
 	next.Version = max(next.Version, a.Version)
@@ -172,9 +135,6 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	}
 	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
-	if recovery.ContentVersion = a.contentVersion(); hasNewerContent {
-		recovery.ContentVersion = returned.contentVersion()
-	}
 	next.Tracking.Recovery = recovery
 	next.noteStatusKnown(returned.UpdatedAt)
 	next.NoteSeverity(a, next.UpdatedAt)
@@ -185,10 +145,74 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	return next, true
 }
 
+// asReturned returns the version that a peer has returned. If it is withheld, the local alert supplies what the peer
+// does not know: the content unless the peer has a newer one, and which of the two strict labels it has.
+func (a Alert) asReturned(returned Alert) Alert {
+	if !returned.Withheld() {
+		return returned
+	}
+	hasStrictLabel := !a.TLP.OrDefault().Shareable()
+	if returned.hasNewerContentThan(a) {
+		if hasStrictLabel {
+			returned.TLP = a.TLP
+		}
+		return returned
+	}
+	a.Version, a.Status, a.ClosedAt = returned.Version, returned.Status, returned.ClosedAt
+	a.UpdatedAt, a.Retraction, a.Attention = returned.UpdatedAt, returned.Retraction, nil
+	a.RecoveredFrom = returned.RecoveredFrom
+	if returned.Retraction == nil && !hasStrictLabel {
+		a.TLP = returned.TLP
+	}
+	return a
+}
+
+// keepLaterChanges gives a returned version the fields that the local alert has changed after it.
+func (a *Alert) keepLaterChanges(local, returned Alert) {
+	for _, f := range mergedFields {
+		returnedAt := returned.UpdatedAt
+		if f.name != "status" && returned.MayLackContent() { // a retraction has only the status
+			returnedAt = returned.Tracking.Recovery.ContentAt
+		}
+		if local.Tracking.ChangedAt[f.name].After(returnedAt) {
+			f.set(a, local)
+		}
+	}
+	if local.Tracking.Recovery.HasLastSeverity {
+		a.Severity = local.Severity
+	}
+}
+
+// reopenIfWorseThanClosed undoes the closure of a merged alert if its closer has not seen the severity or the assets.
+// atPeers is the status of the highest version that a peer has returned.
+func (a *Alert) reopenIfWorseThanClosed(local, returned Alert, atPeers AlertStatus) {
+	isClosedBeforeRestore := a.Status.closes() && !local.Status.closes()
+	if isClosedBeforeRestore && local.mayBeWorseSince(returned.UpdatedAt) {
+		a.Status, a.ClosedAt = local.Status, nil
+	}
+	isClosedAfterRestore := local.Status.closes() && !atPeers.closes()
+	isWorse := a.Severity.Rank() > local.Severity.Rank() || a.AssetsTotal > local.AssetsTotal
+	if isClosedAfterRestore && isWorse {
+		a.Status, a.ClosedAt = atPeers, nil
+	}
+}
+
+// withRestrictionsOf returns a returned version with the stricter label, and with the retraction and the erasure of the
+// local alert.
+func (a Alert) withRestrictionsOf(local Alert) Alert {
+	if local.TLP.OrDefault().Stricter(a.TLP.OrDefault()) {
+		a.TLP = local.TLP
+	}
+	a.Retraction = cmp.Or(a.Retraction, local.Retraction)
+	return a.without(local.Erased)
+}
+
 // WithheldRecovery is the state with which the origin merges the returned copies of a withheld alert.
 type WithheldRecovery struct {
 	// ContentVersion is the version whose content the alert has, or 0 if no peer has returned any.
 	ContentVersion int `json:"content_version,omitempty"`
+	// ContentAt is the time of this version. Only an alert that a peer has just returned needs it.
+	ContentAt time.Time `json:"-"`
 	// Status is that of the highest version that a peer has returned.
 	Status AlertStatus `json:"status,omitempty"`
 	// HasLastSeverity is set if the severity has returned with the restriction that withholds the alert. No peer then has
@@ -206,6 +230,25 @@ func (a Alert) contentVersion() int {
 		return a.Tracking.Recovery.ContentVersion
 	}
 	return a.Version
+}
+
+// hasNewerContentThan reports whether a returned alert has proven content of a later version than the local one.
+func (a Alert) hasNewerContentThan(local Alert) bool {
+	hasProvenContent := !a.Withheld() || a.MayLackContent()
+	return hasProvenContent && a.contentVersion() > local.contentVersion()
+}
+
+// recoveryAfter returns the state that a local alert has after a peer has returned a version.
+func (a Alert) recoveryAfter(returned Alert) WithheldRecovery {
+	r := a.Tracking.Recovery
+	r.ContentVersion = a.contentVersion()
+	if returned.hasNewerContentThan(a) {
+		r.ContentVersion = returned.contentVersion()
+	}
+	if returned.Version >= a.Version {
+		r.Status = returned.Status
+	}
+	return r
 }
 
 // mergedFields are the fields that [Alert.Recover] merges by the time of their last change.

@@ -178,6 +178,19 @@ func TestSeveritySetWhileWithheldSurvivesReturnedContent(t *testing.T) {
 	}
 }
 
+func TestEditAfterRestoreSurvivesContentThatReturnsWithLaterRetraction(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	edited := mustApply(t, backup, federation.AlertPatch{Title: new("lost"), Description: new("lost")})
+	red := mustApply(t, edited, federation.AlertPatch{TLP: federation.TLPRed})
+	restored, _ := backup.Recover(recovered(t, returned(t, backup, red)).Alert)
+	corrected := mustApply(t, restored, federation.AlertPatch{Title: new("corrected")})
+	got, _ := corrected.Recover(recovered(t, returned(t, edited, corrected)).Alert) // the peer gets the red label late
+	if got.Title != corrected.Title || got.Description != edited.Description {
+		t.Errorf("got the title %q and the description %q, want %q and %q", got.Title, got.Description, corrected.Title,
+			edited.Description)
+	}
+}
+
 func TestOlderContentDoesNotReturnAfterAlertWasSharedAgain(t *testing.T) {
 	backup := fullAlert(t).Alert("0192-b", noon)
 	red := mustApply(t, backup, federation.AlertPatch{TLP: federation.TLPRed})
