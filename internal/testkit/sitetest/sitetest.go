@@ -159,7 +159,11 @@ func Try(t testing.TB, env []string, program string, args ...string) ([]byte, er
 	if err != nil {
 		return out, fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, stderr.Bytes())
 	}
-	return out, nil
+	if stderr.Len() > 0 { // a warning can explain a later failure
+		_, err = fmt.Fprintf(testlog.Open(t, "commands"), "%s %s: %s", time.Now().UTC().Format(time.RFC3339Nano),
+			strings.Join(args[:min(len(args), 1)], ""), stderr.Bytes())
+	}
+	return out, err
 }
 
 // Command is [Try] for a command that must succeed.
