@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
@@ -37,10 +38,10 @@ func New(c Config, federated bool, functions []string, st *store.Store, bus *fun
 	}
 	extra := &extrabeat.Sender{
 		Store: st.MeshTables, Bus: bus, Interval: c.Interval, Beat: h.beat, Timeout: gossip.MaxDelay,
+		BeatToAll: h.beatToAll, SentToAll: h.sentToAll.Load,
 	}
 	triggers := []function.Trigger{
-		// Once per interval, BeatToAll calls h.beat with subject.Health. The next two triggers are for extra heartbeats.
-		function.OnDue(c.Interval, extra.BeatToAll, function.Named("beat"),
+		function.OnDue(c.Interval, h.beatToAll, function.Named("beat"), // all handlers of extra send extra heartbeats
 			function.Woken(extra.Paced(now), function.CancelOnStop()),
 			function.Woken(extra.Paced(now), function.Named(extrabeat.ReachTrigger), function.CancelOnStop())),
 		extra.OnRequests(extrabeat.SpreadTrigger, extra.InformLater),
@@ -71,6 +72,7 @@ type heartbeat struct {
 	now       func() time.Time
 	topics    gossip.Site
 	functions functionlist.BuiltIn
+	sentToAll atomic.Int64
 
 	// mu keeps a scheduled and an extra heartbeat from overlapping. The one with the earlier time could get the higher
 	// number, and would replace the newer one at the peers.
@@ -79,6 +81,12 @@ type heartbeat struct {
 	last     federation.Gossip // has the state that is repeated if it cannot be read
 	// announcedAfter is the number of the last heartbeat before [heartbeat.announceReadOnly].
 	announcedAfter int64
+}
+
+// beatToAll sends a heartbeat to all peers.
+func (h *heartbeat) beatToAll(ctx context.Context) error {
+	h.sentToAll.Add(1)
+	return h.beat(ctx, subject.Health(h.bus.Site().ID))
 }
 
 // beat records a heartbeat in the site's own row, fills it and publishes it on the subjects. It then records the

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -28,17 +27,13 @@ type Sender struct {
 	// Beat sends a heartbeat on each of the subjects, and Timeout limits it.
 	Beat    func(ctx context.Context, subjects ...string) error
 	Timeout time.Duration
-
-	sentToAll atomic.Int64
+	// BeatToAll sends a heartbeat to all peers. SentToAll counts these, also the regular ones. Each makes the waiting
+	// requests with [Spread] unnecessary.
+	BeatToAll func(context.Context) error
+	SentToAll func() int64
 }
 
-// BeatToAll sends a heartbeat to all peers. It makes the waiting requests with [Spread] unnecessary.
-func (s *Sender) BeatToAll(ctx context.Context) error {
-	s.sentToAll.Add(1)
-	return s.Beat(ctx, subject.Health(s.Bus.Site().ID))
-}
-
-// Paced returns a handler that calls [Sender.BeatToAll] with a pause between two calls.
+// Paced returns a handler that calls BeatToAll with a pause between two calls.
 func (s *Sender) Paced(now func() time.Time) func(context.Context) error {
 	return pace.Rounds(now, func(ctx context.Context) (int, error) {
 		if err := s.BeatToAll(ctx); err != nil {
@@ -68,7 +63,7 @@ func (s *Sender) OnRequests(name string, send func(context.Context, Receivers) e
 
 // InformLater waits, and then sends a heartbeat unless one for all peers has come first.
 func (s *Sender) InformLater(ctx context.Context, to Receivers) error {
-	sent := s.sentToAll.Load()
+	sent := s.SentToAll()
 	peers, err := s.Store.Peers(ctx, s.Bus.Site().ID)
 	if err != nil {
 		return err
@@ -78,7 +73,7 @@ func (s *Sender) InformLater(ctx context.Context, to Receivers) error {
 		return nil
 	}
 	hasStopped := backoff.Sleep(ctx, backoff.Jitter(wait)) != nil
-	if hasStopped || s.sentToAll.Load() != sent {
+	if hasStopped || s.SentToAll() != sent {
 		return nil
 	}
 	if to.areAll() {
