@@ -76,7 +76,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
-	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
@@ -183,11 +182,11 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return timeline.New(c, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}
-			f := policy.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
-			r := releases.Config{Auth: sharedaccess.Mode(e.Settings.HTTPAuth), HasPeers: e.Settings.Enabled}
-			f.Triggers = append(f.Triggers, releases.Triggers(r, e.Store, b, e.Log, e.Now)...)
-			return f
+			c := policy.Config{
+				Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared,
+				Releases: releases.Config{Auth: sharedaccess.Mode(e.Settings.HTTPAuth), HasPeers: e.Settings.Enabled},
+			}
+			return policy.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "indicators", New: func(e Env, b *function.Bus) function.Function {
 			c := indicators.Config{
@@ -203,10 +202,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return sitelog.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sharing", New: func(e Env, b *function.Bus) function.Function {
-			r, f := recovery.New(e.Store, b, e.Log, e.Now), sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
-			e.Registerer.MustRegister(sharing.Metrics(e.Store.RestrictionTables), r.Metrics())
-			f.Triggers = append(f.Triggers, r.Trigger())
-			return f
+			return sharing.New(e.Settings.Gate(), e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "trust", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
 			return trust.New(enrol.CAFile(e.Settings), e.Store, b, e.Log, e.Now)

@@ -3,11 +3,13 @@ package functions_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/sharing"
 	"github.com/auroramesh/auroramesh/internal/store"
@@ -42,7 +44,8 @@ func startSharing(t *testing.T, gate federation.Gate, st *store.Store) *sharingS
 	server := natstest.Start(t, own)
 	s := &sharingSite{T: t, bus: natstest.Bus(t, server, own, "test")}
 	bus := natstest.Bus(t, server, own, "sharing")
-	natstest.Run(t, bus, sharing.New(gate, st, bus, func() time.Time { return noon }))
+	natstest.Run(t, bus, sharing.New(gate, st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler),
+		func() time.Time { return noon }))
 	admit := func(context.Context, ask.None) (ask.None, error) {
 		if s.admitFails.Load() {
 			return ask.None{}, errors.New("test error")

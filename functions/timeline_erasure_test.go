@@ -1,6 +1,7 @@
 package functions_test
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func TestErasureIsConfirmedOnlyAfterTimeoutIfFunctionIsStopped(t *testing.T) {
 		t.Run(stopped, func(t *testing.T) {
 			t.Parallel()
 			s, gate := startTimeline(t), federation.Gate{MinSeverity: federation.High}
-			running := sharing.New(gate, s.store, s.bus, time.Now)
+			running := sharing.New(gate, s.store, s.bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now)
 			if stopped == ask.Sharing {
 				running = alertrelay.New(gate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
 			}

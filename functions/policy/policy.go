@@ -2,7 +2,8 @@
 //
 // A policy is an entry of the site log that names its files. Each site applies only the newest policy of the publisher
 // in its settings, after it has stored all files. The store then applies the rules to the gates and to new alerts. This
-// function also applies changed mute rules to the alerts that are already open.
+// function also applies changed mute rules to the alerts that are already open, and runs the triggers of package
+// releases.
 package policy
 
 import (
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/peermute"
+	"github.com/auroramesh/auroramesh/functions/internal/releases"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -23,6 +25,7 @@ type Config struct {
 	Gate federation.Gate // outbound gate for peers without a gate of their own
 	// ReportNotShared lets a trial of the publisher count the alerts that the gate for the publisher keeps back.
 	ReportNotShared bool
+	Releases        releases.Config
 }
 
 // New returns the policy function for the site to which bus is connected.
@@ -44,6 +47,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 			function.CancelOnStop()),
 		function.Every(applyInterval, p.apply, function.Named("apply")),
 	}
+	triggers = append(triggers, releases.Triggers(c.Releases, st, bus, log, now)...)
 	if !c.Gate.Closed {
 		triggers = append(triggers, function.Reply(ask.PeerTryPolicy(ask.AnyPeer), p.answerTry))
 	}

@@ -37,8 +37,8 @@ func (s sharing) holds(ctx context.Context, _ ask.None) (ask.List[federation.Hol
 	return ask.List[federation.Hold]{Items: holds, Total: len(holds)}, err
 }
 
-// Metrics returns a collector that reads at each scrape whether the site holds its alerts.
-func Metrics(st store.RestrictionTables) prometheus.Collector {
+// holdMetrics returns a collector that reads at each scrape whether the site holds its alerts.
+func holdMetrics(st store.RestrictionTables) prometheus.Collector {
 	const name = "aurora_sharing_hold"
 	return metric.Read(func(ctx context.Context, put metric.Put) error {
 		holds, err := st.Holds(ctx)

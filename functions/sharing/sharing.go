@@ -1,21 +1,24 @@
 // Package sharing manages the sharing gates: it lists and changes them, and previews their decisions on an alert. The
 // functions alertintake, peeradmit and alertsink apply the gates. It also keeps the copy of the site's restrictions in
-// JetStream.
+// JetStream, and runs the schedule of package recovery.
 package sharing
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/extrabeat"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/alert/sensorname"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyeffect"
 	"github.com/auroramesh/auroramesh/internal/store"
@@ -28,8 +31,11 @@ import (
 
 // New returns the sharing function for the site to which bus is connected. gate is the outbound gate for peers without
 // a gate of their own. If federation is disabled, the caller passes a closed gate.
-func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
+func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+	now func() time.Time) function.Function {
 	s := sharing{gate, tablesOf(st), restriction.New(st, bus, !gate.Closed, now), bus, now}
+	rec := recovery.New(st, bus, log, now)
+	reg.MustRegister(holdMetrics(st.RestrictionTables), rec.Metrics())
 	return function.Function{
 		Name:        ask.Sharing,
 		Description: "Manages the sharing gates of the peers and previews their decisions.",
@@ -43,6 +49,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() ti
 			function.Reply(ask.SharingHolds, s.holds),
 			function.OnDue(copyInterval, s.copyRestrictions, function.Named("copy"), function.CancelOnStop(),
 				function.Lingering(100*time.Millisecond), function.AsFallback()),
+			rec.Trigger(),
 		},
 		Streams: []jetstream.StreamConfig{stream.Restrictions(bus.Site().ID)},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
