@@ -32,7 +32,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -82,7 +81,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
 		confirmed: &confirmed{}, recentRoutes: routecache.New(st.Routes, st.Peers),
-		lost: &lostState{}, firstStripped: new(atomic.Pointer[strippedReturn]),
+		lost: &lostState{},
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -129,13 +128,12 @@ type reconciler struct {
 	log    *slog.Logger
 	now    func() time.Time
 
-	restrictions  restriction.Copy
-	recovery      recovery.Site
-	confirmed     *confirmed
-	recentRoutes  routecache.Read
-	lost          *lostState
-	firstStripped *atomic.Pointer[strippedReturn]
-	keptTokens    *sync.Map // by peer, the token that it has last confirmed
+	restrictions restriction.Copy
+	recovery     recovery.Site
+	confirmed    *confirmed
+	recentRoutes routecache.Read
+	lost         *lostState
+	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 
 // backfillStart returns the start of the period that a full reconciliation covers.

@@ -63,7 +63,7 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 	if err := r.awaitWholeCopies(ctx, from); err != nil {
 		return ask.None{}, err
 	}
-	n, err := r.store.RecoverAlerts(ctx, r.bus.Site().ID, returned, r.now())
+	n, err := r.store.RecoverAlerts(ctx, r.bus.Site().ID, returned, r.now(), from.gate.StripIOCs...)
 	if err != nil || n == 0 {
 		return ask.None{}, err
 	}
@@ -97,12 +97,6 @@ func (r reconciler) verifyReturned(ctx context.Context, from receiver,
 	return verified, nil
 }
 
-// strippedReturn is the first return of copies without some IOCs in a recovery.
-type strippedReturn struct {
-	noticedAt time.Time // of the recovery
-	at        time.Time
-}
-
 // awaitWholeCopies returns an error while it is too early for the copies of a peer, because other peers have got IOCs
 // that it lacks. The first returned copy of a version counts. The error keeps the peer from concluding the
 // reconciliation, so the recovery still waits for it, and it returns its copies again.
@@ -113,17 +107,9 @@ func (r reconciler) awaitWholeCopies(ctx context.Context, from receiver) error {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(from.gates.Peers)), hasMore) {
 		return nil
 	}
-	last, err := r.recovery.Last(ctx)
-	if err != nil {
+	first, err := r.recovery.FirstStrippedReturn(ctx)
+	if err != nil || r.now().Sub(first).Abs() >= wholeCopiesFirst {
 		return err
-	}
-	now, first := r.now(), r.firstStripped.Load()
-	if first == nil || !first.noticedAt.Equal(last.NoticedAt) {
-		first = &strippedReturn{noticedAt: last.NoticedAt, at: now}
-		r.firstStripped.Store(first)
-	}
-	if now.Sub(first.at).Abs() >= wholeCopiesFirst {
-		return nil
 	}
 	return fault.New(fault.Unavailable, "%s first waits for the peers that have all IOCs", r.bus.Site().ID)
 }

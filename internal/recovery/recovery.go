@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -142,6 +143,16 @@ func (s Site) BeforeReturn(ctx context.Context, returned []federation.Record) er
 		return nil
 	}
 	return s.begin(ctx, oldest.UpdatedAt)
+}
+
+// FirstStrippedReturn stores that a peer returns copies without some IOCs. It returns when this has first happened in
+// the last recovery.
+func (s Site) FirstStrippedReturn(ctx context.Context) (first time.Time, err error) {
+	err = s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
+		first = cmp.Or(state.Last.FirstStrippedAt, s.now().UTC())
+		state.Last.FirstStrippedAt = first
+	})
+	return first, err
 }
 
 // Count adds alerts that a peer has sent again to the open recovery, if there is one.

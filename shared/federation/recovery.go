@@ -117,12 +117,15 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 // the result differs from the returned version, it gets a higher version number, so that the peers get it.
 //
 // A retraction has no content, so peers with the same version can return different content. The newest one counts.
-func (a Alert) Recover(returned Alert) (Alert, bool) {
+//
+// stripped has the types of IOCs that the gate for the peer removes. The local alert keeps its IOCs of these types.
+func (a Alert) Recover(returned Alert, stripped ...IOCType) (Alert, bool) {
 	if returned.Version <= a.Version && !returned.hasNewerContentThan(a) {
 		return a, false
 	}
 	recovery := a.recoveryAfter(returned)
 	asReturned := a.asReturned(returned)
+	asReturned.keepIOCs(a, stripped)
 	next := asReturned
 	next.keepLaterChanges(a, returned)
 	next.reopenIfWorseThanClosed(a, returned, recovery.Status)
@@ -156,6 +159,7 @@ func (a Alert) asReturned(returned Alert) Alert {
 		if hasStrictLabel {
 			returned.TLP = a.TLP
 		}
+		returned.keepLaterRecords(a)
 		return returned
 	}
 	a.Version, a.Status, a.ClosedAt = returned.Version, returned.Status, returned.ClosedAt
@@ -165,6 +169,23 @@ func (a Alert) asReturned(returned Alert) Alert {
 		a.TLP = returned.TLP
 	}
 	return a
+}
+
+// keepIOCs adds the IOCs of some types from the local alert to a returned version.
+func (a *Alert) keepIOCs(local Alert, types []IOCType) {
+	for _, ioc := range local.IOCs {
+		if slices.Contains(types, ioc.Type) && !slices.Contains(a.IOCs, ioc) && len(a.IOCs) < MaxIOCs {
+			a.IOCs = append(slices.Clip(a.IOCs), ioc)
+		}
+	}
+}
+
+// keepLaterRecords gives returned content what later sensor records have changed in the local alert. They create no
+// version of a withheld alert, so a peer can return its content long after them.
+func (a *Alert) keepLaterRecords(local Alert) {
+	if local.LastSeenAt != nil && (a.LastSeenAt == nil || local.LastSeenAt.After(*a.LastSeenAt)) {
+		a.Occurrences, a.LastSeenAt, a.Attention = max(a.Occurrences, local.Occurrences), local.LastSeenAt, local.Attention
+	}
 }
 
 // keepLaterChanges gives a returned version the fields that the local alert has changed after it.
@@ -209,7 +230,7 @@ func (a Alert) withRestrictionsOf(local Alert) Alert {
 
 // WithheldRecovery is the state with which the origin merges the returned copies of a withheld alert.
 type WithheldRecovery struct {
-	// ContentVersion is the version whose content the alert has, or 0 if no peer has returned any.
+	// ContentVersion is the version whose content the alert has, or 0 if that is its own version.
 	ContentVersion int `json:"content_version,omitempty"`
 	// ContentAt is the time of this version. Only an alert that a peer has just returned needs it.
 	ContentAt time.Time `json:"-"`
@@ -220,8 +241,8 @@ type WithheldRecovery struct {
 	HasLastSeverity bool `json:"has_last_severity,omitempty"`
 }
 
-// MayLackContent reports whether a withheld local alert has the content that a peer has returned. That peer may have
-// missed the last changes before the alert was taken back.
+// MayLackContent reports whether a withheld local alert has its content from a backup or from a peer. Both may lack the
+// last changes before the alert was taken back.
 func (a Alert) MayLackContent() bool { return a.Withheld() && a.Tracking.Recovery.ContentVersion > 0 }
 
 // contentVersion returns the version whose content a local alert has.
@@ -245,7 +266,7 @@ func (a Alert) recoveryAfter(returned Alert) WithheldRecovery {
 	if returned.hasNewerContentThan(a) {
 		r.ContentVersion = returned.contentVersion()
 	}
-	if returned.Version >= a.Version {
+	if returned.Version >= a.Version || r.Status == "" {
 		r.Status = returned.Status
 	}
 	return r
@@ -357,6 +378,9 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	if r.Severity != "" {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
+	}
+	if a.Withheld() { // its next version has no content, and must not hide that of a peer
+		a.Tracking.Recovery.ContentVersion = a.contentVersion()
 	}
 	a.Tracking.Recovery.HasLastSeverity = r.Severity != "" && a.Withheld()
 	a.ShareAt = new(now.UTC().Truncate(time.Microsecond).Add(RecoveryDelay))

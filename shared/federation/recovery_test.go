@@ -3,6 +3,7 @@ package federation_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -188,6 +189,44 @@ func TestEditAfterRestoreSurvivesContentThatReturnsWithLaterRetraction(t *testin
 	if got.Title != corrected.Title || got.Description != edited.Description {
 		t.Errorf("got the title %q and the description %q, want %q and %q", got.Title, got.Description, corrected.Title,
 			edited.Description)
+	}
+}
+
+func TestContentReturnsAfterRestoredRestrictionHasGotNewVersion(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	worse := mustApply(t, backup, federation.AlertPatch{Title: new("edited"), Severity: federation.Critical})
+	red := mustApply(t, worse, federation.AlertPatch{TLP: federation.TLPRed})
+	restored, end := backup.Restrict(federation.AlertRestriction{TLP: red.TLP}, noon), noon.Add(time.Hour)
+	restored.ShareAt = &end
+	restored, _ = restored.NextVersion(end)
+	closed := mustApply(t, restored, federation.AlertPatch{Status: federation.Resolved})
+	got, _ := closed.Recover(recovered(t, returned(t, worse, red)).Alert)
+	hasContent := got.Title == worse.Title && got.Severity == worse.Severity
+	if !hasContent || got.Status != red.Status || got.Version != restored.Version || got.Version <= red.Version {
+		t.Errorf("got %+v, want %+v with the version %d", got, red, restored.Version)
+	}
+}
+
+func TestLateContentKeepsLaterRecords(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	edited := mustApply(t, backup, federation.AlertPatch{Title: new("edited")})
+	red := mustApply(t, edited, federation.AlertPatch{TLP: federation.TLPRed})
+	want, _ := backup.Recover(recovered(t, returned(t, backup, red)).Alert)
+	want.Occurrences, want.LastSeenAt, want.Attention = 40, new(noon.Add(48*time.Hour)), &federation.Attention{}
+	got, _ := want.Recover(recovered(t, returned(t, edited, red)).Alert)
+	if want.Title = edited.Title; !cmp.Equal(want, got, ignoreTracking) {
+		t.Error(cmp.Diff(want, got, ignoreTracking))
+	}
+}
+
+func TestStrippedCopyRemovesNoIOCOfStrippedType(t *testing.T) {
+	address := federation.IOC{Type: federation.IP, Value: "203.0.113.7"}
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	backup.IOCs = []federation.IOC{address, {Type: federation.Domain, Value: "removed.example"}}
+	there := mustApply(t, backup, federation.AlertPatch{IOCs: &federation.IOCInput{}})
+	got, _ := backup.Recover(recovered(t, returned(t, there)).Alert, federation.IP)
+	if !slices.Equal(got.IOCs, []federation.IOC{address}) || got.Version != there.Version {
+		t.Errorf("got %v in the version %d, want only %v in %d", got.IOCs, got.Version, address, there.Version)
 	}
 }
 

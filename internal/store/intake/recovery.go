@@ -17,11 +17,11 @@ import (
 
 // RecoverAlerts stores local alerts that a peer has returned, by the rules of [federation.Alert.Recover]. It returns
 // how many of them were missing or changed. The transaction also contains the events about these alerts. The parameter
-// own is this site.
+// own is this site, and stripped has the types of IOCs that the gate for the peer removes.
 //
 // No messages for the peers are needed, because reconciliation sends each peer the versions that it lacks.
 func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, returned []federation.Record,
-	at time.Time) (n int, err error) {
+	at time.Time, stripped ...federation.IOCType) (n int, err error) {
 	if len(returned) == 0 {
 		return 0, nil
 	}
@@ -64,7 +64,7 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 			}
 			alert, isChanged := r.Alert, true
 			if isStored {
-				alert, isChanged = row.Alert().Recover(r.Alert)
+				alert, isChanged = row.Alert().Recover(r.Alert, stripped...)
 			}
 			if !isChanged {
 				continue
