@@ -15,7 +15,7 @@ var brokenPromises = []struct {
 	history string
 }{
 	{"returned alerts are dropped", lost, breakage{
-		"functions/reconcile/origin.go", "returned = append(returned, record)", "_ = record",
+		"functions/reconcile/returned.go", "verified = append(verified, record)", "_ = record",
 	}, "backup one; raise one alert1 high ids amber; check; restore one; check"},
 	{"mark of exclusion stays", differs, breakage{
 		"functions/reconcile/open.go", "c.origin.id, page.Admitted)", "c.origin.id, page.Admitted[:0])",
