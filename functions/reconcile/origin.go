@@ -207,11 +207,14 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
-	excluded, err := r.recordExcluded(ctx, to.peer, diff.Ahead, isExcluded)
+	ahead, err := r.lostHere(ctx, diff.Ahead)
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
-	ahead, err := r.lostHere(ctx, diff.Ahead)
+	for _, id := range ahead { // the gate may admit the version that the peer returns
+		delete(isExcluded, id)
+	}
+	excluded, err := r.recordExcluded(ctx, to.peer, diff.Ahead, isExcluded)
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
