@@ -114,7 +114,7 @@ func (r reconciler) compareCopies(ctx context.Context, to receiver, copies []fed
 	})
 	lost = slices.DeleteFunc(idsOf(copies), func(id string) bool { return lostSince.IsZero() || !isLost[id] })
 	if err == nil {
-		lost, err = r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, lost)
+		lost, err = r.withoutErased(ctx, lost)
 	}
 	if err == nil {
 		lost, err = r.withIncomplete(ctx, to.peer, lost, copies)

@@ -238,7 +238,7 @@ func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, 
 
 // lostHere returns the IDs of the alerts that this site has lost. Its input is [digest.Difference.Ahead]. An alert
 // is lost if the database of this site does not contain it, or only in an older version. The other alerts are not lost;
-// the current gate excludes them. Neither is an erased alert lost, because no peer has anything to return.
+// the current gate excludes them. For erased alerts, see [reconciler.withoutErased].
 func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids []string, err error) {
 	versions, err := r.store.LocalVersions(ctx, idsOf(ahead))
 	for _, h := range ahead {
@@ -249,7 +249,7 @@ func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids 
 	if err != nil {
 		return nil, err
 	}
-	return r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
+	return r.withoutErased(ctx, ids)
 }
 
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or

@@ -39,8 +39,23 @@ func (r reconciler) withIncomplete(ctx context.Context, peer federation.SiteID, 
 	if err != nil {
 		return nil, err
 	}
-	incomplete, err = r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, incomplete)
+	incomplete, err = r.withoutErased(ctx, incomplete)
 	return slices.Concat(lost, incomplete), err
+}
+
+// withoutErased returns the IDs of the alerts that a peer should return. Of an erased alert, it has nothing to return,
+// unless this site has lost that it has shared the alert. The return then shows that the peers need the erasure.
+func (r reconciler) withoutErased(ctx context.Context, ids []string) ([]string, error) {
+	wanted, err := r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
+	if err != nil || len(wanted) == len(ids) {
+		return wanted, err
+	}
+	err = r.store.LocalStates(ctx, ids, func(a federation.Alert, isDeleted bool) {
+		if !isDeleted && !a.SharedSeverity.Valid() && !slices.Contains(wanted, a.ID) {
+			wanted = append(wanted, a.ID)
+		}
+	})
+	return wanted, err
 }
 
 // recoverAlerts stores alerts that this site has lost and that a peer returns. This happens after this site has

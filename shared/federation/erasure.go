@@ -43,6 +43,8 @@ type ErasureBody struct {
 	Entry  *ErasedEntry  `json:"entry,omitempty"` // set for [EraseEntry]
 	// Indicator is set for [EraseIndicator]. It is a hash of the site, the type and the value.
 	Indicator string `json:"indicator,omitempty"`
+	// IsForAll is set if the erasure stays at its site only because its alert or indicator has not left this site.
+	IsForAll bool `json:"for_all,omitempty"`
 }
 
 // ErasedEntry contains the fields that remain of an entry. Its own signature covers the erased body, so the erasure

@@ -38,14 +38,34 @@ func FindErasable(ctx context.Context, tx bun.IDB, stixID string) (Erasable, err
 		return Erasable{}, fault.New(fault.Conflict, "the indicator %s is erased already, or has a new stix_id", stixID)
 	}
 	r := rows[0]
+	mayHaveLeft, err := r.mayHaveLeft(ctx, tx)
+	return Erasable{ID: r.ID, Site: r.Site, MayHaveLeft: mayHaveLeft}, err
+}
+
+// mayHaveLeft reports whether an indicator has, or has had, a label that allows sharing.
+func (r indicatorRow) mayHaveLeft(ctx context.Context, tx bun.IDB) (bool, error) {
 	if r.TLP.Shareable() {
-		return Erasable{ID: r.ID, Site: r.Site, MayHaveLeft: true}, nil
+		return true, nil
 	}
 	decisions, err := restrictiondb.AllOf[Decision](ctx, tx, restrictiondb.KeyIndicators)
-	wasShared := slices.ContainsFunc(decisions, func(d Decision) bool {
-		return d.TLP != "" && slices.Contains(d.IDs, r.ID)
-	})
-	return Erasable{ID: r.ID, Site: r.Site, MayHaveLeft: wasShared}, err
+	restricts := func(d Decision) bool { return d.TLP != "" && slices.Contains(d.IDs, r.ID) }
+	return slices.ContainsFunc(decisions, restricts), err
+}
+
+// HasReturned reports whether a peer has returned the indicator of an erasure that has not left this site. The site
+// had then shared it, but lost this knowledge in a restore.
+func HasReturned(ctx context.Context, tx bun.IDB, erasure federation.Entry) (bool, error) {
+	b, _ := erasure.Erasure()
+	stored, err := indicatorsByID(ctx, tx, []string{b.Indicator})
+	r, isStored := stored[b.Indicator]
+	if err != nil || !isStored || r.isAddedAfter(erasure) {
+		return false, err
+	}
+	return r.mayHaveLeft(ctx, tx)
+}
+
+func (r indicatorRow) isAddedAfter(erasure federation.Entry) bool {
+	return r.Order > erasure.Order && r.CreatedAt.After(erasure.At)
 }
 
 // WithValuesOf returns the indicators of all sites that have one of the IOCs or assets of an alert, also ended ones.
@@ -89,8 +109,7 @@ func Erase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.Site
 		return err
 	}
 	if r, isStored := stored[b.Indicator]; isStored {
-		isAddedAgain := r.Order > erasure.Order && r.CreatedAt.After(erasure.At)
-		if r.Site != author || isAddedAgain {
+		if r.Site != author || r.isAddedAfter(erasure) {
 			return nil
 		}
 		if err := eraseRow(ctx, tx, head, own, r, at); err != nil {

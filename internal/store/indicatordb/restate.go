@@ -39,6 +39,7 @@ func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 		return err
 	}
 	var restricted, withdrawn, added []federation.Indicator
+	labelled := map[federation.TLP][]string{} // the IDs of the restricted ones
 	for _, id := range ids {
 		was, lost := before[id], returned[id]
 		if !was.UpdatedAt.After(lost.Updated) {
@@ -46,7 +47,7 @@ func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 		}
 		isReplaced, isShared := was.EntryID != after[id].EntryID, was.TLP.Shareable()
 		if !isShared {
-			restricted = append(restricted, lost)
+			restricted, labelled[was.TLP] = append(restricted, lost), append(labelled[was.TLP], id)
 		}
 		if lost.Withdrawn && (isShared || !isReplaced) || isShared && !isReplaced {
 			continue
@@ -55,6 +56,11 @@ func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 			withdrawn = append(withdrawn, was.indicator())
 		} else {
 			added = append(added, was.indicator())
+		}
+	}
+	for label, some := range labelled { // an erasure must know that the peers have had them
+		if err := recordDecision(ctx, tx, some, label, at); err != nil {
+			return err
 		}
 	}
 	if err := recallValues(ctx, tx, head, own, restricted, at); err != nil {

@@ -293,6 +293,9 @@ func (s Tables) EraseDue(ctx context.Context, own federation.SiteID,
 				return err
 			}
 			if due.Entry, due.Obeyed = stored.Entry(), row.Target != ""; due.Obeyed {
+				if err := x.extendToPeers(ctx, due.Entry); err != nil {
+					return err
+				}
 				return x.erase(ctx, due.Entry)
 			}
 			if due.Obeyed, err = x.obeys(ctx, due.Entry); err != nil || !due.Obeyed {

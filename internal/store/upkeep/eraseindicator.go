@@ -9,6 +9,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -34,7 +35,8 @@ func orderIndicator(ctx context.Context, tx bun.Tx, own federation.SiteID, n New
 			return conflict
 		}
 		b := federation.ErasureBody{Target: n.Target, Reason: n.Reason, Indicator: i.ID}
-		id, err = x.write(ctx, federation.AboutIndicators(i.Site), b, label)
+		b.IsForAll = !n.ThisSiteOnly && !i.MayHaveLeft
+		id, err = x.write(ctx, access.PersonOf(ctx), federation.AboutIndicators(i.Site), b, label)
 		return err
 	})
 	return id, err

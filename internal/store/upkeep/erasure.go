@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -144,23 +145,33 @@ func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string,
 	if err != nil {
 		return "", err
 	}
+	if id := x.findErasure(entries, b, label); id != "" {
+		return id, nil
+	}
+	return x.write(ctx, access.PersonOf(ctx), about, b, label)
+}
+
+// findErasure returns the ID of an erasure of this site that makes one with the given body and label unnecessary, or "".
+func (x *eraser) findErasure(entries []federation.Entry, b federation.ErasureBody, label federation.TLP) string {
 	for _, e := range entries {
-		if was, ok := e.Erasure(); ok && e.Site == x.own && was.Target == b.Target &&
-			(e.TLP.Shareable() || !label.Shareable()) && (b.Entry == nil || was.Entry.ID == n.ID) {
-			return e.ID, nil
+		was, isErasure := e.Erasure()
+		isSame := isErasure && e.Site == x.own && was.Target == b.Target && (b.Entry == nil || was.Entry.ID == b.Entry.ID)
+		reachesAsFar := e.TLP.Shareable() || !label.Shareable()
+		if isSame && reachesAsFar {
+			return e.ID
 		}
 	}
-	return x.write(ctx, about, b, label)
+	return ""
 }
 
 // write writes an erasure, removes its content, and returns its ID.
-func (x *eraser) write(ctx context.Context, about string, b federation.ErasureBody,
+func (x *eraser) write(ctx context.Context, author access.Person, about string, b federation.ErasureBody,
 	label federation.TLP) (string, error) {
 	body, err := federation.Marshal(b)
 	if err != nil {
 		return "", fmt.Errorf("encoding an erasure: %w", err)
 	}
-	e, err := logdb.Append(ctx, x.tx, x.head, x.own,
+	e, err := logdb.AppendAs(ctx, x.tx, x.head, x.own, author,
 		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, x.at)
 	if err != nil {
 		return "", err
@@ -190,6 +201,7 @@ func (x *eraser) newErasure(ctx context.Context, about string, entries []federat
 	}
 	switch {
 	case n.ThisSiteOnly || !mayHaveLeft:
+		b.IsForAll = !n.ThisSiteOnly && (b.Entry == nil || b.Entry.TLP.Shareable())
 		return b, federation.TLPAmberStrict, nil
 	case !b.MayErase(x.own, about, c.Owner):
 		return b, "", x.lacksRight(ctx, about, b, c.Owner)
