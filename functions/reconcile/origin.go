@@ -218,9 +218,13 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
+	extra, err := r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ahead) // no recovery waits for an erased alert
+	if err != nil {
+		return ask.CompareAnswer{}, err
+	}
 	wanted, err := r.withIncomplete(ctx, to.peer, ahead, q.Page.Held)
 	return ask.CompareAnswer{
-		Extra: len(ahead), Lost: wanted, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost), Excluded: excluded,
+		Extra: len(extra), Lost: wanted, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost), Excluded: excluded,
 	}, err
 }
 

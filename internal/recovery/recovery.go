@@ -107,6 +107,7 @@ func (s Site) begin(ctx context.Context, from time.Time) error {
 		maps.Copy(cursors, state.Reread) // these are older
 		state.Reread, state.IsRestored = cursors, false
 		state.Last.NoticedAt, state.Last.Sources = s.now().UTC(), slices.Sorted(maps.Keys(cursors))
+		state.Last.FirstStrippedAt = time.Time{} // the backup may be from an open recovery
 		requestReplay(state)
 	})
 	if err == nil && isNew {

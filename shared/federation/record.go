@@ -164,7 +164,7 @@ type Tracking struct {
 	// MACWithoutLog and LastContent are those of an alert from a peer; see [SharedAlert].
 	MACWithoutLog string        `json:"mac_without_log,omitempty"`
 	LastContent   *ContentProof `json:"last_content,omitempty"`
-	// Recovery is empty unless a local alert has been withheld since a recovery.
+	// Recovery is empty unless a local alert has had no version with content since a recovery.
 	Recovery WithheldRecovery `json:"recovery,omitzero"`
 	// Sender is the ID of the key or token that sent the first record, if it may only raise alerts. The records of such
 	// a sender close, rewrite and raise the severity of its own alerts only. All others are [TrustedSender].

@@ -379,9 +379,7 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
 	}
-	if a.Withheld() { // its next version has no content, and must not hide that of a peer
-		a.Tracking.Recovery.ContentVersion = a.contentVersion()
-	}
+	a.Tracking.Recovery.ContentVersion = a.contentVersion() // a next version without content must not hide that of a peer
 	a.Tracking.Recovery.HasLastSeverity = r.Severity != "" && a.Withheld()
 	a.ShareAt = new(now.UTC().Truncate(time.Microsecond).Add(RecoveryDelay))
 	return a

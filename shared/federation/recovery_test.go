@@ -207,6 +207,19 @@ func TestContentReturnsAfterRestoredRestrictionHasGotNewVersion(t *testing.T) {
 	}
 }
 
+func TestReturnShowsThatRestoredAndThenErasedAlertWasShared(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
+		Alert("1", noon)
+	shared, end := mustApply(t, backup, federation.AlertPatch{TLP: federation.TLPAmber}), noon.Add(time.Hour)
+	erased := backup.Restrict(shared.Restriction(), noon).Erase(federation.EraseAlert, end, end)
+	erased.ShareAt = &end
+	erased, _ = erased.NextVersion(end)
+	got, _ := erased.Recover(recovered(t, returned(t, shared)).Alert)
+	if !erased.MayLackContent() || got.RecoveredFrom == "" || got.Title != erased.Title || !got.Withheld() {
+		t.Errorf("%+v became %+v, want it erased, and known as returned", erased, got)
+	}
+}
+
 func TestLateContentKeepsLaterRecords(t *testing.T) {
 	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", noon)
 	edited := mustApply(t, backup, federation.AlertPatch{Title: new("edited")})

@@ -9,7 +9,6 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/store/indicatordb"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -36,7 +35,7 @@ func orderIndicator(ctx context.Context, tx bun.Tx, own federation.SiteID, n New
 		}
 		b := federation.ErasureBody{Target: n.Target, Reason: n.Reason, Indicator: i.ID}
 		b.IsForAll = !n.ThisSiteOnly && !i.MayHaveLeft
-		id, err = x.write(ctx, access.PersonOf(ctx), federation.AboutIndicators(i.Site), b, label)
+		id, err = x.write(ctx, federation.AboutIndicators(i.Site), b, label)
 		return err
 	})
 	return id, err

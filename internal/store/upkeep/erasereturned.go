@@ -21,7 +21,8 @@ func (x *eraser) extendToPeers(ctx context.Context, e federation.Entry) error {
 		return err
 	}
 	b.IsForAll = false
-	_, err = x.write(ctx, access.Person{Name: e.Person, Verified: e.Verified}, e.About, b, federation.DefaultTLP)
+	author := access.Person{Name: e.Person, Verified: e.Verified}
+	_, err = x.writeAs(ctx, author, e.At, e.About, b, federation.DefaultTLP) // a later time would cover later records
 	return err
 }
 

@@ -148,7 +148,7 @@ func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string,
 	if id := x.findErasure(entries, b, label); id != "" {
 		return id, nil
 	}
-	return x.write(ctx, access.PersonOf(ctx), about, b, label)
+	return x.write(ctx, about, b, label)
 }
 
 // findErasure returns the ID of an erasure of this site that makes one with the given body and label unnecessary, or "".
@@ -156,7 +156,7 @@ func (x *eraser) findErasure(entries []federation.Entry, b federation.ErasureBod
 	for _, e := range entries {
 		was, isErasure := e.Erasure()
 		isSame := isErasure && e.Site == x.own && was.Target == b.Target && (b.Entry == nil || was.Entry.ID == b.Entry.ID)
-		reachesAsFar := e.TLP.Shareable() || !label.Shareable()
+		reachesAsFar := e.TLP.Shareable() || !label.Shareable() && (was.IsForAll || !b.IsForAll)
 		if isSame && reachesAsFar {
 			return e.ID
 		}
@@ -165,14 +165,20 @@ func (x *eraser) findErasure(entries []federation.Entry, b federation.ErasureBod
 }
 
 // write writes an erasure, removes its content, and returns its ID.
-func (x *eraser) write(ctx context.Context, author access.Person, about string, b federation.ErasureBody,
+func (x *eraser) write(ctx context.Context, about string, b federation.ErasureBody,
 	label federation.TLP) (string, error) {
+	return x.writeAs(ctx, access.PersonOf(ctx), x.at, about, b, label)
+}
+
+// writeAs is [eraser.write] for the order of a given person and time.
+func (x *eraser) writeAs(ctx context.Context, author access.Person, at time.Time, about string,
+	b federation.ErasureBody, label federation.TLP) (string, error) {
 	body, err := federation.Marshal(b)
 	if err != nil {
 		return "", fmt.Errorf("encoding an erasure: %w", err)
 	}
 	e, err := logdb.AppendAs(ctx, x.tx, x.head, x.own, author,
-		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, x.at)
+		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, at)
 	if err != nil {
 		return "", err
 	}
