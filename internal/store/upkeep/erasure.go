@@ -151,7 +151,7 @@ func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string,
 	return x.write(ctx, about, b, label)
 }
 
-// findErasure returns the ID of an erasure of this site that makes one with the given body and label unnecessary, or "".
+// findErasure returns the ID of an erasure of this site that replaces one with the given body and label, or "".
 func (x *eraser) findErasure(entries []federation.Entry, b federation.ErasureBody, label federation.TLP) string {
 	for _, e := range entries {
 		was, isErasure := e.Erasure()
