@@ -206,8 +206,12 @@ func TestBrokenProgramsCauseDeadLetters(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	execute([]string{"problems", "--api-base", s.url}, strings.NewReader(""), &out, &out)
-	if text := out.String(); !strings.Contains(text, "crash has failed") || strings.Contains(text, "no such host") {
+	natstest.Eventually(t, "the site names the problem", func() bool { // a busy site reuses its list for some seconds
+		out.Reset()
+		execute([]string{"problems", "--api-base", s.url}, strings.NewReader(""), &out, &out)
+		return strings.Contains(out.String(), "crash has failed")
+	})
+	if text := out.String(); strings.Contains(text, "no such host") {
 		t.Errorf("want a problem without the error, which can contain a secret:\n%s", text)
 	}
 	retry := []string{"deadletters", "retry", "--function", "crash", "--api-base", s.url}
