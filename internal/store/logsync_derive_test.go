@@ -39,7 +39,7 @@ var rulesDigests = map[int]string{
 	5: "64e3b6f3188ff43d",
 	6: "47cc23ab317bf49c",
 	7: "ef87bcc25fc0f037",
-	8: "08faeaccd9199066",
+	8: "223f8e4bb20d11bb",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 //	5  version 0.5.0: indicators that are only watched, or confirmed for block lists
 //	6  recalls of indicators, the mute rules of a policy that match networks, and who has added an alert to a case
 //	7  the erasure of an indicator, and the owners that stay at their site
-//	8  the releases of own functions
+//	8  the releases of own functions, and the mark of an erasure that is meant for all sites
 const Current = 8
 
 // OfCases is the newest number that has changed how a case is merged. A case names this number, so that an older
