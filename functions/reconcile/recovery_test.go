@@ -112,7 +112,7 @@ func TestOriginWaitsForWholeCopyBeforeItAcceptsStrippedOne(t *testing.T) {
 	for _, step := range []struct {
 		seconds    int64
 		isAccepted bool
-	}{{0, false}, {30, false}, {2 * 3600, true}} { // the peer may reconcile only once per hour
+	}{{0, false}, {30, false}, {60, true}, {2 * 3600, true}} { // the wait does not begin again
 		isAccepted := step.isAccepted
 		seconds.Store(step.seconds)
 		request := ask.ReturnedAlerts{Items: []federation.SharedAlert{share(t, bus, lostAlert("stripped"))}}
