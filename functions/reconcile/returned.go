@@ -43,8 +43,8 @@ func (r reconciler) withIncomplete(ctx context.Context, peer federation.SiteID, 
 	return slices.Concat(lost, incomplete), err
 }
 
-// withoutErased returns the IDs of the alerts that a peer should return. Of an erased alert, it has nothing to return,
-// unless this site has lost that it has shared the alert. The return then shows that the peers need the erasure.
+// withoutErased returns the IDs of the alerts that a peer should return. It omits erased alerts, unless this site has
+// no record of sharing them. The return of such an alert shows that the peers need the erasure too.
 func (r reconciler) withoutErased(ctx context.Context, ids []string) ([]string, error) {
 	wanted, err := r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
 	if err != nil || len(wanted) == len(ids) {

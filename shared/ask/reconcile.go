@@ -178,7 +178,8 @@ type CompareAnswer struct {
 	// Extra counts the alerts that the peer has, but that the origin lacks or has only in an older version.
 	Extra int `json:"extra"`
 	// Lost contains the IDs of the alerts that Extra counts. The peer returns these alerts. While a recovery awaits the
-	// peer, Lost also names withheld alerts, of which it may have newer content. Version 0.1.0 does not send this field.
+	// peer, Lost also names withheld alerts, because its copies may have newer content. Lost can name an erased alert
+	// too, if the origin has no record of sharing it. Version 0.1.0 does not send this field.
 	Lost []string `json:"lost,omitempty"`
 	// Excluded contains the IDs of the alerts that the peer has, and that the present gate of the origin excludes.
 	Excluded []string         `json:"excluded,omitempty"`

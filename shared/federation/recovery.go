@@ -180,8 +180,8 @@ func (a *Alert) keepIOCs(local Alert, types []IOCType) {
 	}
 }
 
-// keepLaterRecords gives returned content what later sensor records have changed in the local alert. They create no
-// version of a withheld alert, so a peer can return its content long after them.
+// keepLaterRecords keeps the count, the last time and the attention mark of the local alert if it has a later sensor
+// record. Records create no version of a withheld alert, so a peer can return its content long after them.
 func (a *Alert) keepLaterRecords(local Alert) {
 	if local.LastSeenAt != nil && (a.LastSeenAt == nil || local.LastSeenAt.After(*a.LastSeenAt)) {
 		a.Occurrences, a.LastSeenAt, a.Attention = max(a.Occurrences, local.Occurrences), local.LastSeenAt, local.Attention

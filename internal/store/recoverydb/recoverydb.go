@@ -52,7 +52,7 @@ type Recovery struct {
 	Returned   map[federation.SiteID]int `json:"returned,omitempty"` // alerts, by the peer that has sent them
 	Silent     []federation.SiteID       `json:"silent,omitempty"`   // peers that may still return alerts
 	Sources    []string                  `json:"sources,omitempty"`  // that are read again
-	// FirstStrippedAt is when a peer has first returned copies without some IOCs.
+	// FirstStrippedAt is the time of the first return of copies without some IOCs.
 	FirstStrippedAt time.Time `json:"first_stripped_at,omitzero"`
 }
 

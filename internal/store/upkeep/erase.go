@@ -229,7 +229,8 @@ func (x *eraser) eraseFunctionNotes(ctx context.Context, erasure federation.Entr
 	}
 	isRepeated := x.alert != nil && x.alert.Erased != ""
 	for _, e := range entries {
-		isAfter := e.Order > erasure.Order || e.At.After(erasure.At) // the order of extendToPeers is later than its time
+		// An erasure from extendToPeers has a new position in the log, but the time of the first erasure.
+		isAfter := e.Order > erasure.Order || e.At.After(erasure.At)
 		isLater := isRepeated && e.Site == x.own && isAfter
 		if e.Kind != federation.EntryNote || !e.IsByFunction() || e.IsErased() || isLater {
 			continue
