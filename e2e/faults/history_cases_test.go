@@ -118,10 +118,14 @@ func (r *run) watchCase(s step) bool {
 	return true
 }
 
-// mayChangeValue reports whether the site of a step has added its value, and has not erased it.
+// mayChangeValue reports whether the site of a step has added its value. Only rewatch is possible after an erasure.
 func (r *run) mayChangeValue(s step) bool {
 	facts := r.values[s.value]
-	return len(facts) > 0 && facts[0].site == s.site && !facts[len(facts)-1].is("erase-value") && r.decides(s.site)
+	if len(facts) == 0 || facts[0].site != s.site {
+		return false
+	}
+	isErased := facts[len(facts)-1].is("erase-value")
+	return (!isErased || s.is("rewatch")) && r.decides(s.site)
 }
 
 func (r *run) unwatch(s step) bool {

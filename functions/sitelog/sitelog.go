@@ -288,7 +288,8 @@ func (l siteLog) read(ctx context.Context, r logdb.LogRead) error {
 				return err
 			}
 			own := l.bus.Site().ID
-			if slices.ContainsFunc(stored, func(e federation.Entry) bool { return e.Site == own || e.Decline().Site == own }) {
+			isOwn := func(e federation.Entry) bool { return e.Site == own }
+			if slices.ContainsFunc(stored, func(e federation.Entry) bool { return isOwn(e) || e.Decline().Site == own }) {
 				if err := cmp.Or(l.store.RestoreStatuses(ctx, own, l.now()), l.bus.Wake(ask.AlertRelay)); err != nil {
 					return err
 				}
@@ -300,7 +301,8 @@ func (l siteLog) read(ctx context.Context, r logdb.LogRead) error {
 				slices.ContainsFunc(stored, isOf(federation.EntryStatus))
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
 			hasRelease = hasRelease || slices.ContainsFunc(stored, isOf(federation.EntryRelease))
-			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
+			// A returned entry can extend an erasure of this site.
+			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) || slices.ContainsFunc(stored, isOwn) {
 				if err := l.bus.Wake(ask.Erasures); err != nil {
 					return err
 				}

@@ -16,13 +16,13 @@ import (
 // Entry is one record of a site log, for example a note about an alert. Only an erasure changes an entry. Its ID
 // identifies it at every site.
 type Entry struct {
-	ID   string    `json:"id"` // a UUIDv7
+	ID   string    `json:"id"` // a UUID
 	Site SiteID    `json:"site_id"`
 	Kind EntryKind `json:"kind"`
 	// About is what the entry belongs to; see [AboutAlert], [AboutCase] and [AboutIndicators].
 	About string `json:"about,omitempty"`
 	// Order sorts the entries of a timeline without comparing clocks. It is higher than the order of all entries about
-	// the same thing that the author had seen.
+	// the same thing that the author had seen. An erasure that a restored site sends late keeps its first order.
 	Order int64     `json:"order"`
 	At    time.Time `json:"at"` // by the clock of the author
 	// Person is who wrote the entry, or empty. Verified reports whether this person had signed in.

@@ -151,6 +151,19 @@ func (b ErasureBody) MayErase(site SiteID, about string, owner SiteID) bool {
 	return b.Target == EraseEntry && b.Entry.Site == site || isAlert && origin == site || owner == site
 }
 
+// IsNeededByHolderOf reports whether an erasure has stayed at its site by mistake, because a peer has the given version
+// of its alert. This is not so if the site has erased a part of the alert, then shared the rest, and then was restored.
+func (e Entry) IsNeededByHolderOf(returned Alert, restoredAt time.Time) bool {
+	b, _ := e.Erasure()
+	isSharedLater := b.Target != EraseAlert && e.At.Before(returned.UpdatedAt) && e.At.Before(restoredAt)
+	return b.IsForAll && !isSharedLater
+}
+
+// MayHaveLeft reports whether a peer may have, or have had, an alert.
+func (a Alert) MayHaveLeft() bool {
+	return a.Origin != nil || a.SharedSeverity.Valid() || a.RecoveredFrom != ""
+}
+
 // IsErasedIn reports whether a shared alert or an event, as JSON, contains content that this erasure removes. A message
 // that cannot be decoded counts if it contains the ID of the alert.
 func (e Entry) IsErasedIn(message []byte) bool {

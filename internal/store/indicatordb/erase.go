@@ -52,22 +52,6 @@ func (r indicatorRow) mayHaveLeft(ctx context.Context, tx bun.IDB) (bool, error)
 	return slices.ContainsFunc(decisions, restricts), err
 }
 
-// HasReturned reports whether a peer has returned the indicator of an erasure that has not left this site. The site
-// had then shared it, but lost this knowledge in a restore.
-func HasReturned(ctx context.Context, tx bun.IDB, erasure federation.Entry) (bool, error) {
-	b, _ := erasure.Erasure()
-	stored, err := indicatorsByID(ctx, tx, []string{b.Indicator})
-	r, isStored := stored[b.Indicator]
-	if err != nil || !isStored || r.isAddedAfter(erasure) {
-		return false, err
-	}
-	return r.mayHaveLeft(ctx, tx)
-}
-
-func (r indicatorRow) isAddedAfter(erasure federation.Entry) bool {
-	return r.Order > erasure.Order && r.CreatedAt.After(erasure.At)
-}
-
 // WithValuesOf returns the indicators of all sites that have one of the IOCs or assets of an alert, also ended ones.
 func WithValuesOf(ctx context.Context, tx bun.IDB, a federation.Alert) (found []federation.Indicator, err error) {
 	values := slices.Clone(a.AffectedAssets)
@@ -111,6 +95,9 @@ func Erase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.Site
 	if r, isStored := stored[b.Indicator]; isStored {
 		if r.Site != author || r.isAddedAfter(erasure) {
 			return nil
+		}
+		if isRenewed, err := renewIfAddedAgain(ctx, tx, head, own, r, erasure, at); err != nil || isRenewed {
+			return err
 		}
 		if err := eraseRow(ctx, tx, head, own, r, at); err != nil {
 			return err

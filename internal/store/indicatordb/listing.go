@@ -156,7 +156,7 @@ func appendChanged(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 			return err
 		}
 	}
-	return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, changed, at)
+	return appendAfterErasures(ctx, tx, head, own, changed, at)
 }
 
 // RemoveFromList records that a list no longer contains the given values, and returns how many indicators it has

@@ -17,13 +17,19 @@ import (
 // withdrawal that returns stays in force.
 func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time) error {
+	first := map[string]indicatorRow{}            // the first returned change of each indicator
 	returned := map[string]federation.Indicator{} // the last returned change of each indicator
 	for _, e := range slices.SortedFunc(slices.Values(entries), federation.CompareEntries) {
 		if e.Site != own {
 			continue
 		}
 		for _, i := range changesIn(e) {
-			returned[indicatorID(own, i.Type, i.Value)] = i
+			r := indicatorRowOf(i)
+			r.Order = e.Order
+			if _, isKnown := first[r.ID]; !isKnown {
+				first[r.ID] = r
+			}
+			returned[r.ID] = i
 		}
 	}
 	ids := slices.Sorted(maps.Keys(returned))
@@ -38,7 +44,12 @@ func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 	if err != nil {
 		return err
 	}
-	var restricted, withdrawn, added []federation.Indicator
+	// The recall includes the erased values, so that none of them is written again with the others of its entry.
+	restricted, err := repeatErasures(ctx, tx, head, own, first, after, at)
+	if err != nil {
+		return err
+	}
+	var withdrawn, added []federation.Indicator
 	labelled := map[federation.TLP][]string{} // the IDs of the restricted ones
 	for _, id := range ids {
 		was, lost := before[id], returned[id]

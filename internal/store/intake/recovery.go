@@ -2,6 +2,7 @@ package intake
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -9,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -43,6 +45,9 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 		stored := make(map[string]alertdb.Row, len(rows))
 		for _, r := range rows {
 			stored[r.ID] = r
+		}
+		if err := extendErasures(ctx, tx, own, returned, abouts, at); err != nil {
+			return err
 		}
 		erased, err := logdb.ErasedParts(ctx, tx, abouts)
 		if err != nil {
@@ -91,6 +96,30 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 		return 0, err
 	}
 	return n, nil
+}
+
+// extendErasures sends the peers the erasures of content that they have got; see [logdb.Extend]. The parameter abouts
+// has the [federation.Entry.About] of each returned alert.
+func extendErasures(ctx context.Context, tx bun.IDB, own federation.SiteID, returned []federation.Record,
+	abouts []string, at time.Time) error {
+	erasures, err := logdb.OwnErasuresSince(ctx, tx, own, time.Time{}, abouts...)
+	if err != nil || len(erasures) == 0 {
+		return err
+	}
+	state, err := recoverydb.ReadState(ctx, tx)
+	if err != nil {
+		return err
+	}
+	for _, e := range erasures {
+		if !e.IsNeededByHolderOf(returned[slices.Index(abouts, e.About)].Alert, state.Last.NoticedAt) {
+			continue
+		}
+		err := logdb.WithHead(ctx, tx, func(head *logdb.Head) error { return logdb.Extend(ctx, tx, head, e, at) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // updateRecovered replaces a stored alert by the version that a peer has returned.

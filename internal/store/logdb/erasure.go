@@ -48,6 +48,13 @@ func SaveErasure(ctx context.Context, tx bun.IDB, row ErasureRow, columns ...str
 	return err
 }
 
+// RepeatErasure makes an erasure due at the given time, unless it is due earlier.
+func RepeatErasure(ctx context.Context, tx bun.IDB, id string, at time.Time) error {
+	_, err := tx.NewUpdate().Model(&ErasureRow{ID: id, DueAt: sqldb.Stamp(at)}).Column("due_at").WherePK().
+		Where("(due_at IS NULL OR due_at > ?)", sqldb.Stamp(at)).Exec(ctx)
+	return err
+}
+
 // RetryRejectedErasures makes the erasures due that this site has not obeyed. An older version may have rejected them.
 func (s Tables) RetryRejectedErasures(ctx context.Context) error {
 	const doing, isRejected = "retrying the rejected erasures", "target = '' AND checked_at IS NOT NULL"

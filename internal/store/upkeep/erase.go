@@ -229,9 +229,7 @@ func (x *eraser) eraseFunctionNotes(ctx context.Context, erasure federation.Entr
 	}
 	isRepeated := x.alert != nil && x.alert.Erased != ""
 	for _, e := range entries {
-		// An erasure from extendToPeers has a new position in the log, but the time of the first erasure.
-		isAfter := e.Order > erasure.Order || e.At.After(erasure.At)
-		isLater := isRepeated && e.Site == x.own && isAfter
+		isLater := isRepeated && e.Site == x.own && e.Order > erasure.Order
 		if e.Kind != federation.EntryNote || !e.IsByFunction() || e.IsErased() || isLater {
 			continue
 		}
@@ -263,8 +261,27 @@ func restoreErasure(ctx context.Context, tx bun.Tx, own federation.SiteID, r rec
 		if err := logsync.StoreLost(ctx, tx, x.head, own, e, at); err != nil {
 			return err
 		}
+		if err := x.extendRestored(ctx, e); err != nil {
+			return err
+		}
 		return x.erase(ctx, e)
 	})
+}
+
+// extendRestored sends the peers a restored erasure if they have returned its content before; see [logdb.Extend].
+func (x *eraser) extendRestored(ctx context.Context, e federation.Entry) (err error) {
+	b, _ := e.Erasure()
+	if !b.IsForAll || e.Site != x.own {
+		return nil
+	}
+	isNeeded := x.alert != nil && x.alert.MayHaveLeft() && e.IsNeededByHolderOf(*x.alert, x.at)
+	if b.Target == federation.EraseIndicator {
+		isNeeded, err = indicatordb.HasLeft(ctx, x.tx, e)
+	}
+	if err != nil || !isNeeded {
+		return err
+	}
+	return logdb.Extend(ctx, x.tx, x.head, e, x.at)
 }
 
 // DueErasure is an erasure whose content is gone from the tables, and may still be in streams.
@@ -295,9 +312,6 @@ func (s Tables) EraseDue(ctx context.Context, own federation.SiteID,
 				return err
 			}
 			if due.Entry, due.Obeyed = stored.Entry(), row.Target != ""; due.Obeyed {
-				if err := x.extendToPeers(ctx, due.Entry); err != nil {
-					return err
-				}
 				return x.erase(ctx, due.Entry)
 			}
 			if due.Obeyed, err = x.obeys(ctx, due.Entry); err != nil || !due.Obeyed {

@@ -18,7 +18,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -167,18 +166,12 @@ func (x *eraser) findErasure(entries []federation.Entry, b federation.ErasureBod
 // write writes an erasure, removes its content, and returns its ID.
 func (x *eraser) write(ctx context.Context, about string, b federation.ErasureBody,
 	label federation.TLP) (string, error) {
-	return x.writeAs(ctx, access.PersonOf(ctx), x.at, about, b, label)
-}
-
-// writeAs is [eraser.write] for the order of a given person and time.
-func (x *eraser) writeAs(ctx context.Context, author access.Person, at time.Time, about string,
-	b federation.ErasureBody, label federation.TLP) (string, error) {
 	body, err := federation.Marshal(b)
 	if err != nil {
 		return "", fmt.Errorf("encoding an erasure: %w", err)
 	}
-	e, err := logdb.AppendAs(ctx, x.tx, x.head, x.own, author,
-		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, at)
+	e, err := logdb.Append(ctx, x.tx, x.head, x.own,
+		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, x.at)
 	if err != nil {
 		return "", err
 	}
@@ -194,7 +187,7 @@ func (x *eraser) newErasure(ctx context.Context, about string, entries []federat
 	b = federation.ErasureBody{Target: n.Target, Reason: n.Reason}
 	c, isCase := federation.MergeCase(entries)
 	_, _, isAlert := federation.Entry{About: about}.Alert()
-	mayHaveLeft := !isAlert || x.alert == nil || x.alert.Origin != nil || x.alert.SharedSeverity.Valid()
+	mayHaveLeft := !isAlert || x.alert == nil || x.alert.MayHaveLeft()
 	if n.Target == federation.EraseEntry {
 		i := slices.IndexFunc(entries, func(e federation.Entry) bool { return e.ID == n.ID })
 		if i < 0 {
@@ -322,8 +315,15 @@ func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (
 	return erasure, sqldb.Failed("reading the erasure "+id, err)
 }
 
-// statesAtPeers returns the state of an erasure of this site at each peer that receives it.
+// statesAtPeers returns the state of an erasure of this site at each peer that receives it or its extension.
 func statesAtPeers(ctx context.Context, tx bun.Tx, e federation.Entry) (states []federation.SiteErasure, err error) {
+	extension, isExtended, err := logdb.Find(ctx, tx, logdb.ExtensionID(e.ID))
+	if err != nil {
+		return nil, err
+	}
+	if isExtended {
+		e = extension.Entry()
+	}
 	sites, err := meshdb.ReadSites(ctx, tx, e.Site)
 	if err != nil {
 		return nil, err
