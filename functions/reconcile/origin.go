@@ -207,18 +207,15 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
-	ahead, err := r.lostHere(ctx, diff.Ahead)
+	extra, erased, err := r.lostHere(ctx, diff.Ahead) // no recovery waits for an erased alert
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
+	ahead := slices.Concat(extra, erased)
 	for _, id := range ahead { // the gate may admit the version that the peer returns
 		delete(isExcluded, id)
 	}
 	excluded, err := r.recordExcluded(ctx, to.peer, diff.Ahead, isExcluded)
-	if err != nil {
-		return ask.CompareAnswer{}, err
-	}
-	extra, err := r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ahead) // no recovery waits for an erased alert
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
@@ -242,18 +239,19 @@ func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, 
 
 // lostHere returns the IDs of the alerts that this site has lost. Its input is [digest.Difference.Ahead]. An alert
 // is lost if the database of this site does not contain it, or only in an older version. The other alerts are not lost;
-// the current gate excludes them. For erased alerts, see [reconciler.withoutErased].
-func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids []string, err error) {
+// the current gate excludes them. The results are those of [reconciler.splitErased].
+func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (intact, erased []string, err error) {
 	versions, err := r.store.LocalVersions(ctx, idsOf(ahead))
+	if err != nil {
+		return nil, nil, err
+	}
+	var ids []string
 	for _, h := range ahead {
 		if h.Version > versions[h.ID] && !slices.Contains(ids, h.ID) {
 			ids = append(ids, h.ID)
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return r.withoutErased(ctx, ids)
+	return r.splitErased(ctx, ids)
 }
 
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or

@@ -4,11 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
+	"github.com/auroramesh/auroramesh/internal/store/upkeep"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -187,4 +191,45 @@ func keepTokens(t *testing.T, bus *function.Bus) {
 		Name: ask.Reconcile, Description: "Keeps tokens.",
 		Triggers: []function.Trigger{function.Reply(ask.ReconcileToken(ask.AnyPeer), keep)},
 	})
+}
+
+// The origin has erased a red alert, and has lost in a restore that it had shared it. A peer may be unable to return it.
+func TestErasedAlertIsWantedButNotAwaited(t *testing.T) {
+	t.Parallel()
+	o := newOrigin(t)
+	red := federation.NewAlert{Title: "red", Severity: federation.High, Source: "test", TLP: federation.TLPRed}
+	a, _, err := o.store.RaiseAlert(t.Context(), red.Alert("red", time.Now().Add(-time.Hour)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared := raise(t, o.store, "shared", federation.High, time.Hour)
+	var copies []federation.Held
+	for _, erased := range []federation.Alert{a, shared} {
+		order := upkeep.NewErasure{Target: federation.EraseAlert, ID: erased.ID, Reason: "test"}
+		if _, err := o.store.Erase(t.Context(), origin, order, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		erased.Version += 5
+		copies = append(copies, erased.Held())
+	}
+	if _, got := o.compare(copies...); got.Extra != 0 || !slices.Equal(got.Lost, []string{"red"}) {
+		t.Errorf("got %+v, want the return of only the red alert, and no extra alert", got)
+	}
+}
+
+func TestRestoreOfOpenRecoveryBeginsWaitForWholeCopiesAgain(t *testing.T) {
+	t.Parallel()
+	o, now := newOrigin(t), time.Now().UTC()
+	if err := o.store.ChangeRecoveryState(t.Context(), func(s *recoverydb.State) {
+		s.Last = recoverydb.Recovery{NoticedAt: now.Add(-time.Hour), FirstStrippedAt: now.Add(-time.Hour)}
+	}); err != nil {
+		t.Fatal(err)
+	}
+	site := recovery.New(o.store, o.own, slog.New(slog.DiscardHandler), func() time.Time { return now })
+	if err := site.Check(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if first, err := site.FirstStrippedReturn(t.Context()); err != nil || !first.Equal(now) {
+		t.Errorf("the wait began at %v (%v), want %v", first, err, now)
+	}
 }

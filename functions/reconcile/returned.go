@@ -43,19 +43,25 @@ func (r reconciler) withIncomplete(ctx context.Context, peer federation.SiteID, 
 	return slices.Concat(lost, incomplete), err
 }
 
-// withoutErased returns the IDs of the alerts that a peer should return. It omits erased alerts, unless this site has
-// no record of sharing them. The return of such an alert shows that the peers need the erasure too.
+// withoutErased returns the IDs of the alerts that a peer should return: both results of [reconciler.splitErased].
 func (r reconciler) withoutErased(ctx context.Context, ids []string) ([]string, error) {
-	wanted, err := r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
-	if err != nil || len(wanted) == len(ids) {
-		return wanted, err
+	intact, unshared, err := r.splitErased(ctx, ids)
+	return slices.Concat(intact, unshared), err
+}
+
+// splitErased returns the IDs of the alerts that are not erased, and of the erased ones that this site has no record of
+// sharing. The return of the latter shows that the peers need the erasure too.
+func (r reconciler) splitErased(ctx context.Context, ids []string) (intact, unshared []string, err error) {
+	intact, err = r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
+	if err != nil || len(intact) == len(ids) {
+		return intact, nil, err
 	}
 	err = r.store.LocalStates(ctx, ids, func(a federation.Alert, isDeleted bool) {
-		if !isDeleted && !a.SharedSeverity.Valid() && !slices.Contains(wanted, a.ID) {
-			wanted = append(wanted, a.ID)
+		if !isDeleted && !a.MayHaveLeft() && !slices.Contains(intact, a.ID) {
+			unshared = append(unshared, a.ID)
 		}
 	})
-	return wanted, err
+	return intact, unshared, err
 }
 
 // recoverAlerts stores alerts that this site has lost and that a peer returns. This happens after this site has
@@ -79,11 +85,15 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 		return ask.None{}, err
 	}
 	n, err := r.store.RecoverAlerts(ctx, r.bus.Site().ID, returned, r.now(), from.gate.StripIOCs...)
-	if err != nil || n == 0 {
+	if err != nil {
 		return ask.None{}, err
 	}
+	wakeErr := r.bus.Wake(ask.Erasures) // a return can extend an erasure, also if it changes no alert
+	if n == 0 {
+		return ask.None{}, wakeErr
+	}
 	r.log.InfoContext(ctx, "alerts recovered", "peer", from.peer, "alerts", n)
-	return ask.None{}, errors.Join(r.recovery.Count(ctx, from.peer, n), r.bus.Wake(ask.AlertRelay))
+	return ask.None{}, errors.Join(wakeErr, r.recovery.Count(ctx, from.peer, n), r.bus.Wake(ask.AlertRelay))
 }
 
 // verifyReturned returns those alerts that this site has shared in the returned form.
