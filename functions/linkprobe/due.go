@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/pace"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function/starved"
 )
 
 // Links without alerts get at most relayedBurst times their regular number of echoes, but at least minRelayedEchoes per

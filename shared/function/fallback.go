@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/internal/kit/fallback"
+	"github.com/auroramesh/auroramesh/shared/function/fallback"
 )
 
 // AsFallback declares that the interval of an [OnDue], or of a [ConsumeEach] with [Relisted], only covers failures and

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/kit/starved"
+	"github.com/auroramesh/auroramesh/shared/function/starved"
 )
 
 // Routine lets [Every] and [OnDue] skip scheduled calls for up to two minutes while [Bus.IsOverloaded] is true.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/fallback"
+	"github.com/auroramesh/auroramesh/shared/function/fallback"
 )
 
 func init() {
