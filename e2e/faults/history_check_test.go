@@ -57,7 +57,7 @@ func (r *run) check(s step) bool {
 			r.wrong = append(r.wrong, j.findings...)
 			r.keepViews(j.views)
 		}
-		r.resumeLostRules(j.views)
+		r.endHold(j.views)
 		if dead == "" && time.Since(began) > rosterTime && r.isLateSiteForgotten() {
 			r.inviteLateSiteAgain()
 			began = time.Now()
@@ -80,17 +80,23 @@ func (r *run) pass(j *judge) {
 	}
 }
 
-// resumeLostRules ends the hold of a site that has lost restrictions on a new machine, as its operator must.
-func (r *run) resumeLostRules(all views) {
+// endHold ends the hold of a restored site in the two cases in which its operator must: it has lost restrictions on a
+// new machine, or it has lost a policy that no peer has got.
+func (r *run) endHold(all views) {
 	v := all[r.restored.site]
-	if v == nil || !r.restored.isWiped {
+	if v == nil {
 		return
 	}
 	for _, p := range v.problems {
-		if p.Kind == "hold" && string(p.Site) == r.restored.site {
-			r.sites[r.restored.site].Run("sharing", "resume", "--yes")
-			return
+		if p.Kind != "hold" || string(p.Site) != r.restored.site {
+			continue
 		}
+		if r.restored.isWiped {
+			r.sites[r.restored.site].Run("sharing", "resume", "--yes")
+		} else if lost := r.restored.lostPolicy; lost != nil {
+			r.publish(lost.step) // the check tries again after a failure
+		}
+		return
 	}
 }
 

@@ -109,6 +109,8 @@ type restoration struct {
 	isWiped  bool
 	// isUnguarded is set if the site has lost a restriction. The guarantee then lets the old rules apply for a while.
 	isUnguarded bool
+	// lostPolicy is the last policy of the restored publisher if no peer applies it.
+	lostPolicy *fact
 }
 
 type model struct {
@@ -365,6 +367,12 @@ func (m *model) wentBack(r restoration, peers views) {
 			f.isDoubtful = f.isDoubtful || f.text == "" || !isShown(f)
 		}
 		m.lostFiles[f.sha256] = true
+		if f.is("policy") {
+			r.lostPolicy = f
+			if slices.ContainsFunc(peers.sites(), func(site string) bool { return peers[site].policy == f.text }) {
+				r.lostPolicy = nil
+			}
+		}
 	}
 	for _, a := range m.alerts { // the title does not tell, because a later alert can have the same one
 		isAtPeer := slices.ContainsFunc(peers.sites(), func(site string) bool {

@@ -86,6 +86,7 @@ func (r *run) publish(s step) bool {
 		return false
 	}
 	r.acceptRule(s)
+	r.restored.lostPolicy = nil
 	r.isLabExcluded = r.isLabExcluded && s.choice == "no-lab"
 	return true
 }

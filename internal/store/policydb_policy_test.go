@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
 	"github.com/auroramesh/auroramesh/internal/store/logsync"
 	"github.com/auroramesh/auroramesh/internal/store/policydb"
+	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -24,6 +25,7 @@ func TestPolicyOnEveryDatabase(t *testing.T) {
 		replacedPoliciesAreDeleted,
 		policyIsTriedOnStoredAlerts,
 		resumedRebuildStillWaitsForPolicy,
+		newPolicyEndsHoldOfPublisherThatHasLostTwo,
 	)
 }
 
@@ -216,4 +218,23 @@ func resumedRebuildStillWaitsForPolicy(t *testing.T, f dbtest.Fixture) {
 		dbtest.Equal(t, "changed by the next check", dbtest.Must(s.CheckPolicyHold(ctx, dbtest.Own.ID, dbtest.T0))(t), false)
 		dbtest.Equal(t, "resuming", s.ResumeSharing(ctx, dbtest.T0), nil)
 	}
+}
+
+// No peer has got the lost policies, so none can return them.
+func newPolicyEndsHoldOfPublisherThatHasLostTwo(t *testing.T, f dbtest.Fixture) {
+	lost, s := storetest.Open(t), f.Migrated(t)
+	s.FollowPolicy(dbtest.Own.ID, false)
+	for range 2 {
+		dbtest.Publish(t, lost, federation.Policy{}, dbtest.T0)
+	}
+	for _, r := range dbtest.Must(lost.Restrictions(t.Context()))(t) {
+		dbtest.Must(s.ImportRestriction(t.Context(), dbtest.Own.ID, r, dbtest.T0))(t)
+	}
+	holds := func() bool {
+		dbtest.Must(s.CheckPolicyHold(t.Context(), dbtest.Own.ID, dbtest.T0))(t)
+		return federation.HoldPolicy.In(dbtest.Must(s.Holds(t.Context()))(t))
+	}
+	dbtest.Equal(t, "hold after the restore", holds(), true)
+	dbtest.Equal(t, "number", dbtest.Publish(t, s, federation.Policy{}, dbtest.T0).Number, int64(3))
+	dbtest.Equal(t, "hold after the new policy", holds(), false)
 }

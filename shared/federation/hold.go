@@ -79,8 +79,8 @@ func (r HoldReason) Solution() string {
 	case HoldUnconfirmed:
 		return "It resumes when a link works. If no peer will return, run auroramesh sharing resume."
 	default:
-		return "It resumes when the link to the site in FEDERATION_POLICY_PUBLISHER works. To share without its " +
-			"policy, run auroramesh sharing resume."
+		return "It resumes when the link to the site in FEDERATION_POLICY_PUBLISHER works. If that site has lost the " +
+			"policy in a restore, publish it again there. To share without it, run auroramesh sharing resume."
 	}
 }
 

@@ -155,6 +155,13 @@ func highestPolicy(ctx context.Context, tx bun.IDB, own federation.SiteID) (int6
 		p, _ := newest.Policy()
 		row.Number = max(row.Number, p.Number)
 	}
+	reached, _, err := restrictiondb.Newest[reachedPolicy](ctx, tx, restrictiondb.KeyPolicy)
+	if err != nil {
+		return 0, err
+	}
+	if reached.Publisher == own { // a restore may have lost policies that no peer has got
+		row.Number = max(row.Number, reached.Number)
+	}
 	var sites []meshdb.SiteRow
 	if err := tx.NewSelect().Model(&sites).Column("policy").Where("policy <> 'null'").Scan(ctx); err != nil {
 		return 0, err
