@@ -5,15 +5,19 @@
 //
 //  1. functions/gateway/alerts.go checks the request (federation.NewAlert), and batcher.go combines concurrent ones.
 //     Records in the format of a sensor enter in functions/gateway/ingest.go, or in functions/sources/raise.go.
-//  2. functions/alertintake/alertintake.go gets the requests (ask.RaiseRequest), and stores them in one transaction.
-//  3. internal/store/intake/raise.go stores the alert (intake.NewRecord), and adds to the outbox an event and the
-//     messages that the gates admit. A callback of alertintake creates them. Then the client gets its response.
-//  4. functions/alertrelay/alertrelay.go publishes the messages (outboxdb.Outgoing), and deletes the confirmed ones.
-//     They wait in the stream of the site, at which peeradmit has created the consumers of each peer.
-//  5. At the peer, functions/alertsink/alertsink.go pulls the alert (federation.SharedAlert) and applies the inbound
-//     gate. Before that, shared/function/proof.go has verified its signature.
-//  6. internal/store/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
-//     A unique index prevents a second copy.
+//  2. internal/source/raisebatch/raisebatch.go sends them over NATS (ask.RaiseRequest).
+//  3. functions/alertintake/alertintake.go gets the requests. It gives each record (intake.NewRecord) a callback that
+//     creates the messages that the gates admit.
+//  4. internal/store/intake/raise.go stores the records in one transaction. Its recordbatch.go finds the alert of each
+//     one, and adds these messages and an event to the outbox. Then the client gets its response.
+//  5. functions/alertrelay/alertrelay.go reads the outbox (outboxdb.Outgoing), and deletes the confirmed messages.
+//  6. shared/function/store.go signs and publishes them. They wait in the stream of the site, at which peeradmit has
+//     created the consumers of each peer.
+//  7. At the peer, shared/function/consume.go pulls the messages, and proof.go verifies their signatures.
+//  8. functions/alertsink/alertsink.go applies the inbound gate to each alert (federation.SharedAlert). It gives the
+//     store the admitted ones, and a callback that creates their events.
+//  9. internal/store/intake/receive.go stores them (federation.Alert) with the events, and only then are they
+//     acknowledged. internal/store/alertdb/insert.go has the statement, and a unique index prevents a second copy.
 //
 // Each change at the origin sends the whole alert as a new version. Versions can arrive in any order, and a peer keeps
 // the highest. The gates use the highest severity that an alert has had, so all peers with the alert learn of a lower

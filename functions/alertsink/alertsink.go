@@ -89,7 +89,7 @@ type tables struct {
 	store.RecoveryTables
 }
 
-// sources lists the consumers that the peers have created for this site, one per lane and peer.
+// sources lists the consumers that the peers have created for this site, one per [subject.Lane] and peer.
 func (s sink) sources(ctx context.Context) ([]function.Source, error) {
 	routes, err := s.store.Routes(ctx, s.bus.Site())
 	if err != nil {

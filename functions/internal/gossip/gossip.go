@@ -1,10 +1,13 @@
 // Package gossip has the topics of a heartbeat. Each is a part, with its writing and its reading in one file. The
-// function heartbeat calls [Site.Fill] before it publishes, and healthsink calls [Site.Read] after it has stored the
-// sites and links.
+// function heartbeat calls [Site.Begin] and [Site.Fill] before it publishes, and healthsink calls [Site.Read] after it
+// has stored the sites and links.
 //
 // To add a topic, add its field to [federation.Gossip] and to its Validate, write its file, and list it in
-// [Site.parts]. If peers are to keep the field with the site, set its column in knownPeer.apply of package meshdb. If
-// it differs in each heartbeat, clear it in the function state of healthsink, or each heartbeat costs a transaction.
+// [Site.parts]. If it differs in each heartbeat, clear it in the function state of healthsink, or each heartbeat costs
+// a transaction.
+//
+// If peers are to keep the field with the site, add a column to meshdb.SiteRow with a migration, and set it in
+// knownPeer.apply of that package. The last heartbeat before a shutdown has no topics, so keep the stored value there.
 package gossip
 
 import (

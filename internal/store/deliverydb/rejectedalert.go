@@ -89,7 +89,7 @@ func SaveRejected(ctx context.Context, tx bun.IDB, rejected []RejectedAlert) err
 }
 
 // SaveRejectedAlerts stores which alerts this site has rejected. If a batch also contains accepted alerts, use
-// [intake.Tables.ReceiveAlerts] instead.
+// [intake.Tables.ReceiveBatch] instead.
 func (s Tables) SaveRejectedAlerts(ctx context.Context, rejected ...RejectedAlert) error {
 	return s.db.Write(ctx, "saving rejected alerts", func(ctx context.Context, tx bun.Tx) error {
 		return SaveRejected(ctx, tx, rejected)

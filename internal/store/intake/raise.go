@@ -49,20 +49,6 @@ type StoredRecords struct {
 	Gates   federation.Gates // outbound gates that decided whether the alerts are shared
 }
 
-// RaiseAlert stores one local alert with the given messages, without an event or an audit record. created is false if
-// an open alert with the same key exists.
-func (s Tables) RaiseAlert(ctx context.Context, a federation.Alert,
-	out []outboxdb.Outgoing) (stored federation.Alert, created bool, err error) {
-	share := func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return out, nil }
-	result, err := s.RaiseAlerts(ctx, "", federation.Gate{}, []NewRecord{
-		{Record: federation.Record{Alert: a}, Share: share},
-	})
-	if err != nil {
-		return federation.Alert{}, false, err
-	}
-	return result.Records[0].Alert, result.Records[0].Outcome == federation.Created, nil
-}
-
 // RaiseAlerts stores sensor records in one transaction, as new alerts or as occurrences of existing alerts. The
 // transaction also contains the messages for the peers, the events about new and changed alerts, and the audit records.
 // The severity and mute rules of the policy in force and the mute rules of the site apply to each record first.
@@ -306,4 +292,18 @@ func rateRecords(all []NewRecord, rules *policydb.Rules) []NewRecord {
 		all[i].Record.Alert = r.Record.WithSeverity(s)
 	}
 	return all
+}
+
+// RaiseAlert stores one local alert with the given messages, without an event or an audit record. created is false if
+// an open alert with the same key exists. It is for tests and benchmarks.
+func (s Tables) RaiseAlert(ctx context.Context, a federation.Alert,
+	out []outboxdb.Outgoing) (stored federation.Alert, created bool, err error) {
+	share := func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return out, nil }
+	result, err := s.RaiseAlerts(ctx, "", federation.Gate{}, []NewRecord{
+		{Record: federation.Record{Alert: a}, Share: share},
+	})
+	if err != nil {
+		return federation.Alert{}, false, err
+	}
+	return result.Records[0].Alert, result.Records[0].Outcome == federation.Created, nil
 }

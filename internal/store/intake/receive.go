@@ -35,23 +35,11 @@ type ReceivedAlert struct {
 	IsWorkedOn bool
 }
 
-// ReceiveAlerts stores alerts from peers in one transaction. It inserts new alerts together and applies newer versions
-// by the rules of [federation.Alert.Supersede]. If alerts contains several versions of one alert, only the newest is
-// stored, and the others are reported as Replayed. There is one result per alert, in the same order.
-//
-// The parameter messages is a function that returns the messages about the new and updated alerts. It may be nil. The
-// transaction also stores the list of rejected alerts. If an accepted alert was rejected earlier, the earlier rejection
-// is deleted.
-func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
-	messages func([]ReceivedAlert) []outboxdb.Outgoing, rejected ...deliverydb.RejectedAlert) (arrivals []Arrival,
-	err error) {
-	return s.ReceiveBatch(ctx, ReceivedBatch{Alerts: alerts, Rejected: rejected, Messages: messages})
-}
-
-// ReceivedBatch has the parameters of [Tables.ReceiveAlerts], and those for the work without the origin.
+// ReceivedBatch has the alerts from peers that one transaction stores.
 type ReceivedBatch struct {
 	Alerts   []federation.Alert
 	Rejected []deliverydb.RejectedAlert
+	// Messages returns the messages about the new and updated alerts. It may be nil.
 	Messages func([]ReceivedAlert) []outboxdb.Outgoing
 	// Signed are the messages about these alerts that this site stores for its peers.
 	Signed []audience.SignedAlert
@@ -60,7 +48,12 @@ type ReceivedBatch struct {
 	IsLate bool
 }
 
-// ReceiveBatch is [Tables.ReceiveAlerts] with all parameters.
+// ReceiveBatch stores alerts from peers in one transaction. It inserts new alerts together and applies newer versions
+// by the rules of [federation.Alert.Supersede]. Of several versions of one alert, only the newest is stored, and the
+// others are reported as Replayed. There is one result per alert, in the same order.
+//
+// The transaction also stores the list of rejected alerts. If an accepted alert was rejected earlier, the earlier
+// rejection is deleted.
 func (s Tables) ReceiveBatch(ctx context.Context, b ReceivedBatch) (arrivals []Arrival, err error) {
 	alerts, rejected, messages := b.Alerts, b.Rejected, b.Messages
 	if len(alerts)+len(rejected) == 0 {
@@ -142,7 +135,7 @@ func (s Tables) copyOrInsert(n int, receive func(copies bool) error) error {
 	return receive(false)
 }
 
-// storeReceived stores alerts for [Tables.ReceiveAlerts]. It stores new alerts with the function fresh. The result
+// storeReceived stores alerts for [Tables.ReceiveBatch]. It stores new alerts with the function fresh. The result
 // arrivals has one value per alert. The result arrived contains only the new and updated alerts, in the same order.
 func storeReceived(ctx context.Context, p *sqldb.Pipe, alerts []federation.Alert,
 	fresh storeNewFunc) (arrivals []Arrival, arrived []ReceivedAlert, err error) {
@@ -249,4 +242,11 @@ func supersede(ctx context.Context, p *sqldb.Pipe,
 		}
 	}
 	return updates, alertdb.Replace(ctx, tx, p, at, changes...)
+}
+
+// ReceiveAlerts is a short form of [Tables.ReceiveBatch] for tests and benchmarks.
+func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
+	messages func([]ReceivedAlert) []outboxdb.Outgoing, rejected ...deliverydb.RejectedAlert) (arrivals []Arrival,
+	err error) {
+	return s.ReceiveBatch(ctx, ReceivedBatch{Alerts: alerts, Rejected: rejected, Messages: messages})
 }
