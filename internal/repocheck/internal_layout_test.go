@@ -1,6 +1,8 @@
 package repocheck_test
 
 import (
+	"go/ast"
+	"go/token"
 	"os"
 	"os/exec"
 	"path"
@@ -60,6 +62,39 @@ func TestSharedImportsOnlyHelpersWithoutState(t *testing.T) {
 		if brokenLayerRule(from, to) == "" {
 			t.Errorf("no rule forbids %s to import %s", from, to)
 		}
+	}
+}
+
+// sharedVariables returns the variables of a file that are made for several goroutines to change.
+func sharedVariables(f file) (names []string) {
+	for _, decl := range f.syntax.Decls {
+		variables, ok := decl.(*ast.GenDecl)
+		if !ok || variables.Tok != token.VAR {
+			continue
+		}
+		for _, spec := range variables.Specs {
+			variable, _ := spec.(*ast.ValueSpec)
+			for n := range ast.Preorder(spec) {
+				if pkg, ok := n.(*ast.Ident); ok && (pkg.Name == "sync" || pkg.Name == "atomic") {
+					names = append(names, variable.Names[0].Name)
+				}
+			}
+		}
+	}
+	return names
+}
+
+func TestKitKeepsNoStateOfTheProcess(t *testing.T) {
+	hasFoundState := false
+	for _, f := range files(t) {
+		names := sharedVariables(f)
+		hasFoundState = hasFoundState || len(names) > 0
+		if len(names) > 0 && inFolders(f.dir(), "internal/kit") && !f.test {
+			t.Errorf("%s has the variables %v, but shared imports only helpers without state", f.path, names)
+		}
+	}
+	if !hasFoundState {
+		t.Error("the test has found no variable with state, not even in shared/function/starved")
 	}
 }
 
