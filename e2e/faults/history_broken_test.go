@@ -19,7 +19,7 @@ var brokenPromises = []struct {
 	}, "backup one; raise one alert1 high ids amber; check; restore one; check"},
 	{"mark of exclusion stays", differs, breakage{
 		"functions/reconcile/open.go", "c.origin.id, page.Admitted)", "c.origin.id, page.Admitted[:0])",
-	}, "raise one alert1 high ids amber; check; gate one pri critical; wait 8s; wait 8s; check; reset one pri; check"},
+	}, "raise one alert1 high ids amber; check; gate one pri critical; excluded pri alert1; reset one pri; check"},
 	{"private note is shared", leaked, breakage{
 		"functions/timeline/timeline.go", "(n.Text)}, ThisSiteOnly: n.ThisSiteOnly", "(n.Text)}",
 	}, "raise one alert1 high ids amber; private one alert1 note2; check"},
@@ -35,14 +35,21 @@ var brokenPromises = []struct {
 	}, "lose one"},
 }
 
+// parseLine reads a history whose steps are in one line.
+func parseLine(t *testing.T, line string) history {
+	t.Helper()
+	h, err := parseHistory(strings.ReplaceAll(line, "; ", "\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
 // The unchanged build must pass the same histories, which shows that they alone break no promise.
 func TestHistoriesFindEachBrokenPromise(t *testing.T) {
 	build := wanted(t).auroramesh
 	for _, c := range brokenPromises {
-		h, err := parseHistory(strings.ReplaceAll(c.history, "; ", "\n"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		h := parseLine(t, c.history)
 		broken := buildBroken(t, c.breakage)
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -162,6 +162,16 @@ func (r *run) wait(s step) bool {
 	return true
 }
 
+// awaitExclusion waits until a site has marked its copy of an alert, because the gate of the origin excludes it.
+func (r *run) awaitExclusion(s step) bool {
+	for end := time.Now().Add(patience); time.Now().Before(end); r.fatal(backoff.Sleep(r.t.Context(), time.Second)) {
+		if _, here, ok := r.find(s); ok && here.Origin != nil && here.Origin.ExcludedAt != nil {
+			return true
+		}
+	}
+	return false
+}
+
 func (r *run) join(step) bool {
 	if r.sites[lateSite] != nil {
 		return false

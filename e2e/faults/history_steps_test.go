@@ -129,6 +129,7 @@ func init() {
 		work("approve", "site", 2, (*run).approve, "POST /api/v1/functions/{name}/approval"),
 
 		work("wait", "1s|1s|2s|8s", 4, (*run).wait),
+		work("excluded", "site alert", 0, (*run).awaitExclusion),
 		work("backup", "site", 6, (*run).backUp),
 		work("join", "", 2, (*run).join),
 		work("upgrade", "site", 1, (*run).upgrade),
