@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/alertdb"
 	"github.com/auroramesh/auroramesh/internal/store/listdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -106,12 +107,17 @@ func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule mute.Matcher,
 	if err != nil {
 		return nil, err
 	}
+	state, err := recoverydb.ReadState(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
 	for _, r := range rows {
 		if a := r.Alert(); !a.IsClosed() && !a.IsMuted() {
 			if id := rule.Match(a); id != "" {
 				a.Tracking.MutedSince = sqldb.Latest(sqldb.Stamp(at).Time, a.CreatedAt)
-				a.UpdatedAt = sqldb.Latest(a.Tracking.MutedSince, a.UpdatedAt)              // retention counts from this change
-				muted = append(muted, alertdb.RowOf(a.Mute(id, shared[a.ID]).Postpone(at))) // peers that have it learn of it
+				a.UpdatedAt = sqldb.Latest(a.Tracking.MutedSince, a.UpdatedAt) // retention counts from this change
+				a = a.Mute(id, shared[a.ID]).Postpone(at)                      // peers that have it learn of it
+				muted = append(muted, alertdb.RowOf(afterRecovery(state.Last, r, a, at)))
 			}
 		}
 	}
@@ -133,6 +139,10 @@ func (s Tables) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 		if err := sqldb.ForUpdate(q).Scan(ctx); err != nil {
 			return err
 		}
+		state, err := recoverydb.ReadState(ctx, tx)
+		if err != nil {
+			return err
+		}
 		var arrived []federation.Alert
 		others, hidden := mute.Rules(append(*active, *ofPeers...)), map[string]int{}
 		for i, row := range rows {
@@ -143,6 +153,9 @@ func (s Tables) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 				hidden[other]++
 			} else if a = a.Unmute(at); a.CreatedAt.After(since) && !a.IsClosed() {
 				arrived = append(arrived, a) // it was muted on arrival, so there was no event about it
+			}
+			if r.DeletedAt.Before(state.Last.NoticedAt) {
+				a = afterRecovery(state.Last, row, a, at)
 			}
 			rows[i] = alertdb.RowOf(a)
 		}

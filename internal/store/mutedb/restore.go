@@ -6,6 +6,8 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/store/alertdb"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -36,4 +38,18 @@ func Restore(ctx context.Context, p *sqldb.Pipe, id string, rule *federation.Mut
 		return stored[0].markDeleted(p, at)
 	}
 	return nil
+}
+
+// afterRecovery returns an alert that a rule has changed, with its next version delayed until an open recovery has
+// ended; see [federation.RecoveryDelay]. A version that another change has scheduled since the restore keeps its time.
+func afterRecovery(r recoverydb.Recovery, before alertdb.Row, a federation.Alert, at time.Time) federation.Alert {
+	mayBeOutdated := r.IsOpen() && a.CreatedAt.Before(r.NoticedAt)
+	if !mayBeOutdated || a.ShareAt == nil {
+		return a
+	}
+	a.ShareAt = new(sqldb.Stamp(at.Add(federation.RecoveryDelay)).Time)
+	if was := before.Alert(); was.ShareAt != nil && !was.UpdatedAt.Before(r.NoticedAt) {
+		a.ShareAt = was.ShareAt
+	}
+	return a
 }

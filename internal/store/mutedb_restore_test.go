@@ -1,0 +1,50 @@
+package store_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+func TestMuteRulesDuringRecoveryOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t, lostMuteRuleSharesNoContentOfBackup, lostDeletionOfMuteRuleSharesNoContentOfBackup)
+}
+
+// recoverFrom begins a recovery a minute later.
+func recoverFrom(t *testing.T, s dbtest.MuteSite) {
+	t.Helper()
+	s.Now = s.Now.Add(time.Minute)
+	begin := func(state *recoverydb.State) { state.Last.NoticedAt = s.Now }
+	if err := s.ChangeRecoveryState(t.Context(), begin); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectVersionAfterRecovery(t *testing.T, s dbtest.MuteSite, id string) {
+	t.Helper()
+	a := dbtest.Must(s.Alert(t.Context(), id))(t)
+	if a.ShareAt == nil || a.ShareAt.Sub(s.Now) < federation.RecoveryDelay/2 {
+		t.Errorf("the next version is due at %v, want it after the recovery", a.ShareAt)
+	}
+}
+
+func lostMuteRuleSharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
+	s := dbtest.NewMuteSite(t, f)
+	a := s.Report(dbtest.Scan("scan", "ws-1"))
+	recoverFrom(t, s)
+	s.Mute(federation.NewMuteRule{Source: s.Source})
+	expectVersionAfterRecovery(t, s, a.ID)
+}
+
+func lostDeletionOfMuteRuleSharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
+	s := dbtest.NewMuteSite(t, f)
+	rule := s.Mute(federation.NewMuteRule{Source: s.Source})
+	a := s.Report(dbtest.Scan("scan", "ws-1"))
+	dbtest.Must(s.DeleteMuteRule(t.Context(), rule.ID, s.Now))(t)
+	recoverFrom(t, s)
+	s.Apply()
+	expectVersionAfterRecovery(t, s, a.ID)
+}
