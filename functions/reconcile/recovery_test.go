@@ -193,7 +193,8 @@ func keepTokens(t *testing.T, bus *function.Bus) {
 	})
 }
 
-// The origin has erased a red alert, and has lost in a restore that it had shared it. A peer may be unable to return it.
+// The restored origin has erased a red alert, and does not know that it had shared it.
+// The recovery must not wait for it, because a peer may be unable to return it.
 func TestErasedAlertIsWantedButNotAwaited(t *testing.T) {
 	t.Parallel()
 	o := newOrigin(t)

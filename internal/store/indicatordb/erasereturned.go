@@ -21,9 +21,9 @@ func HasLeft(ctx context.Context, tx bun.IDB, erasure federation.Entry) (bool, e
 	return r.mayHaveLeft(ctx, tx)
 }
 
-// repeatErasures makes the erasures of the indicators due that a peer has returned. The peers get the first erasure of
-// each one if it has stayed at this site; see [logdb.Extend]. The parameter returned has the first returned change of
-// each indicator, and stored has the rows after the return. The result has those that are going to be erased.
+// repeatErasures schedules the erasures of returned indicators, and returns the indicators that they will remove. If
+// the first erasure of an indicator has stayed at this site, it also goes to the peers; see [logdb.Extend]. The
+// parameter returned has the first returned change of each indicator, and stored has the rows after the return.
 func repeatErasures(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
 	returned, stored map[string]indicatorRow, at time.Time) (erased []federation.Indicator, err error) {
 	if len(returned) == 0 {
