@@ -10,7 +10,8 @@ import (
 )
 
 func TestMuteRulesDuringRecoveryOnEveryDatabase(t *testing.T) {
-	dbtest.Run(t, lostMuteRuleSharesNoContentOfBackup, lostDeletionOfMuteRuleSharesNoContentOfBackup)
+	dbtest.Run(t, lostMuteRuleSharesNoContentOfBackup, lostDeletionOfMuteRuleSharesNoContentOfBackup,
+		returnedPolicySharesNoContentOfBackup, releasedAlertReplacesNothingAndDoesNotWait, returnedAlertStillReportsItsMute)
 }
 
 // recoverFrom begins a recovery a minute later.
@@ -41,10 +42,46 @@ func lostMuteRuleSharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
 
 func lostDeletionOfMuteRuleSharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
 	s := dbtest.NewMuteSite(t, f)
-	rule := s.Mute(federation.NewMuteRule{Source: s.Source})
 	a := s.Report(dbtest.Scan("scan", "ws-1"))
+	rule := s.Mute(federation.NewMuteRule{Source: s.Source})
 	dbtest.Must(s.DeleteMuteRule(t.Context(), rule.ID, s.Now))(t)
 	recoverFrom(t, s)
 	s.Apply()
 	expectVersionAfterRecovery(t, s, a.ID)
+}
+
+func returnedPolicySharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
+	s := dbtest.NewMuteSite(t, f)
+	a := s.Report(dbtest.Scan("scan", "ws-1"))
+	rule := federation.NewMuteRule{Source: s.Source, Until: s.Now.AddDate(0, 0, 1)}
+	dbtest.Publish(t, s.Store, federation.Policy{Mute: []federation.NewMuteRule{rule}}, s.Now)
+	s.Apply()
+	lost := dbtest.Must(s.PublishPolicy(t.Context(), dbtest.Own.ID, "no mutes", dbtest.PolicyFiles(), s.Now))(t)
+	recoverFrom(t, s)
+	if err := s.ApplyPolicy(t.Context(), lost, federation.Policy{}, s.Now); err != nil {
+		t.Fatal(err)
+	}
+	s.Apply()
+	expectVersionAfterRecovery(t, s, a.ID)
+}
+
+func releasedAlertReplacesNothingAndDoesNotWait(t *testing.T, f dbtest.Fixture) {
+	s := dbtest.NewMuteSite(t, f)
+	rule := s.Mute(federation.NewMuteRule{Source: s.Source})
+	s.Report(dbtest.Scan("scan", "ws-1"))
+	dbtest.Must(s.DeleteMuteRule(t.Context(), rule.ID, s.Now))(t)
+	recoverFrom(t, s)
+	s.Apply()
+	dbtest.Equal(t, "versions", s.ShareDue(), []string{"scan v2"})
+}
+
+func returnedAlertStillReportsItsMute(t *testing.T, f dbtest.Fixture) {
+	s := dbtest.NewMuteSite(t, f)
+	returned := s.Report(dbtest.Scan("scan", "ws-1"))
+	returned.Version += 10
+	recoverFrom(t, s)
+	s.Mute(federation.NewMuteRule{Source: s.Source})
+	n := dbtest.Must(s.RecoverAlerts(t.Context(), dbtest.Own.ID, []federation.Record{{Alert: returned}}, s.Now))(t)
+	dbtest.Equal(t, "returned alerts", n, 1)
+	expectVersionAfterRecovery(t, s, returned.ID)
 }

@@ -145,6 +145,9 @@ func (a Alert) Recover(returned Alert, stripped ...IOCType) (Alert, bool) {
 		next.SharedSeverity = a.SharedSeverity
 	}
 	next.noteShared(next.UpdatedAt)
+	if hasUnsentMute := a.IsMuted() && a.ShareAt != nil; hasUnsentMute && len(stripped) == 0 {
+		next = next.Postpone(next.UpdatedAt.Add(RecoveryDelay))
+	}
 	return next, true
 }
 

@@ -178,15 +178,17 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 		if gates.Default.Hold != "" {
 			return nil
 		}
-		rows, err := lockDueAlerts(ctx, tx, at, limit)
+		state, err := recoverydb.ReadState(ctx, tx)
+		if err != nil {
+			return err
+		}
+		rows, err := lockDueAlerts(ctx, tx, state, at, limit)
 		if err != nil {
 			return err
 		}
 		n = len(rows)
 		for i := range rows {
-			a := rows[i].Alert()
-			a.ShareAt = &at // it can be in the future: see lockDueAlerts
-			a, _ = a.NextVersion(at)
+			a := dueVersion(rows[i].Alert(), state.Last, at)
 			messages, err := share(gates, a)
 			if err != nil {
 				return err
@@ -212,17 +214,28 @@ func (s Tables) HasPendingVersions(ctx context.Context) (bool, error) {
 	return !first.IsZero(), sqldb.Failed("looking for pending versions of alerts", err)
 }
 
+// dueVersion returns an alert from [lockDueAlerts] with its next version.
+//
+// A mute rule may have kept an alert of the backup from the peers. Its first version then gets the lowest number, so
+// that it need not wait: a peer that has got the alert since the backup ignores it, and returns its newer version.
+func dueVersion(a federation.Alert, last recoverydb.Recovery, at time.Time) federation.Alert {
+	a.ShareAt = &at // it can be in the future
+	next, _ := a.NextVersion(at)
+	isFirst := a.SharedSeverity == "" && !a.Withheld()
+	if isFirst && last.MayReturn(a) {
+		next.Version = a.Version + 1
+	}
+	return next
+}
+
 // lockDueAlerts returns up to limit alerts whose next version is due. Those with a time beyond
 // [federation.MaxShareDelay] are due too. It uses one query for each end of the index.
 //
 // After a restore, a version of old content would replace the newer one at the peers. So the versions that were pending
 // in the backup, and those of restored restrictions, wait until all peers have returned their alerts. A restriction
 // without content waits only for the end of the recovery.
-func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]alertdb.Row, error) {
-	state, err := recoverydb.ReadState(ctx, db)
-	if err != nil {
-		return nil, err
-	}
+func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at time.Time,
+	limit int) ([]alertdb.Row, error) {
 	var due, ahead []alertdb.Row
 	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
 	if state.Last.IsOpen() || len(state.Last.Silent) > 0 {
@@ -240,7 +253,7 @@ func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]
 		q = q.Where("(? OR retracted_at IS NOT NULL OR tlp IN (?, ?)) IS TRUE", isNotRestored, federation.TLPAmberStrict,
 			federation.TLPRed)
 	}
-	err = sqldb.ForUpdateSkipping(q).Scan(ctx)
+	err := sqldb.ForUpdateSkipping(q).Scan(ctx)
 	return append(due, ahead...), err
 }
 

@@ -15,10 +15,11 @@ import (
 
 // PolicyRules are the mute rules of a policy, with its number and its author. The zero value stands for no policy.
 type PolicyRules struct {
-	Number   int64
-	Person   string
-	Verified bool
-	Rules    []federation.NewMuteRule
+	Number      int64
+	Person      string
+	Verified    bool
+	PublishedAt time.Time // counts as the time at which the missing rules were deleted, also after a restore
+	Rules       []federation.NewMuteRule
 }
 
 // ReplacePolicyRules replaces the mute rules of the policy before. A rule whose pattern both policies have stays with
@@ -38,7 +39,7 @@ func ReplacePolicyRules(ctx context.Context, tx bun.IDB, policy PolicyRules, at 
 			}
 			rules, r.Policy = slices.Delete(rules, i, i+1), policy.Number
 		} else {
-			r.Next, r.DeletedAt = nil, sqldb.Stamp(at)
+			r.Next, r.DeletedAt = nil, sqldb.Stamp(cmp.Or(policy.PublishedAt, at))
 		}
 		if err := sqldb.Update(ctx, tx, &r); err != nil {
 			return err

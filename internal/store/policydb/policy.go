@@ -238,7 +238,9 @@ func (s Tables) ApplyPolicy(ctx context.Context, e federation.Entry, rules feder
 		if err := sqldb.Update(ctx, tx, &next); err != nil {
 			return err
 		}
-		mutes := mutedb.PolicyRules{Number: body.Number, Person: e.Person, Verified: e.Verified, Rules: rules.Mute}
+		mutes := mutedb.PolicyRules{
+			Number: body.Number, Person: e.Person, Verified: e.Verified, PublishedAt: e.At, Rules: rules.Mute,
+		}
 		if err := mutedb.ReplacePolicyRules(ctx, tx, mutes, at); err != nil {
 			return err
 		}

@@ -59,6 +59,11 @@ type Recovery struct {
 // IsOpen reports whether the site waits for its peers to return alerts.
 func (r Recovery) IsOpen() bool { return !r.NoticedAt.IsZero() && r.FinishedAt.IsZero() }
 
+// MayReturn reports whether a peer may still return a newer version of a local alert.
+func (r Recovery) MayReturn(a federation.Alert) bool {
+	return (r.IsOpen() || len(r.Silent) > 0) && a.CreatedAt.Before(r.NoticedAt)
+}
+
 // Clock is the history of the clock of the site.
 type Clock struct {
 	ReadAt time.Time `json:"read_at"`
