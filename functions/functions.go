@@ -4,31 +4,33 @@
 // # The path of an alert
 //
 //  1. functions/gateway/alerts.go gets the request (federation.NewAlert), which body.go has checked. batcher.go
-//     combines concurrent ones, and calls raiseAll in alerts.go.
+//     combines concurrent ones, and calls raiseAll in alerts.go; gateway.go connects the two.
 //     Records in the format of a sensor enter in functions/gateway/ingest.go, or in functions/sources/raise.go.
 //  2. internal/source/raisebatch/raisebatch.go sends them over NATS (ask.RaiseRequest).
 //  3. functions/alertintake/alertintake.go gets the requests. It gives each record (intake.NewRecord) a callback that
 //     creates the messages that the gates admit.
 //  4. internal/store/intake/raise.go stores the records in one transaction. Its recordbatch.go finds the alert of each
-//     one, and creates these messages and an event for the outbox. Then the client gets its response.
+//     one, and creates these messages and an event for the outbox. internal/store/alertdb/records.go writes the row.
+//     Then the client gets its response.
 //  5. functions/alertrelay/alertrelay.go reads the outbox (outboxdb.Outgoing), and deletes the confirmed messages.
 //  6. shared/function/store.go signs and publishes them. They wait in the stream of the site, at which peeradmit has
 //     created the consumers of each peer.
-//  7. At the peer, shared/function/pull.go pulls the messages. consume.go lets proof.go verify their signatures, calls
-//     the function with a batch, and acknowledges it after the next two steps.
+//  7. At the peer, attach in shared/function/consume.go starts the pulls of pull.go, through aside.go. For each batch,
+//     it lets proof.go verify the signatures, calls the function, and acknowledges the batch after the next two steps.
 //  8. functions/alertsink/alertsink.go lets its package inbound apply the inbound gate to each alert
 //     (federation.SharedAlert). It gives the store the admitted ones, and a callback that creates their events.
 //  9. internal/store/intake/receive.go stores them (federation.Alert) with the events. The statement is in
-//     internal/store/alertdb/insert.go, and a unique index prevents a second copy.
+//     internal/store/alertdb/insert.go, and the unique index alerts_dedup_hash prevents a second copy.
 //
-// Each change at the origin sends the whole alert as a new version. Versions can arrive in any order, and a peer keeps
-// the highest. The gates use the highest severity that an alert has had, so all peers with the alert learn of a lower
-// one.
+// Each new version contains the whole alert. Further records are combined until a version is due. Versions can arrive
+// in any order, and a peer keeps the highest. The gates use the highest severity that an alert has had, so all peers
+// with the alert learn of a lower one.
 //
 // # The path of a heartbeat
 //
 //  1. functions/heartbeat/heartbeat.go counts the heartbeat (federation.Gossip) in the row of its site, adds its
-//     problems, lets each topic in functions/internal/gossip fill it, and publishes it with a signature.
+//     problems, lets each topic in functions/internal/gossip fill it, and calls shared/function/bus.go, which signs and
+//     publishes it.
 //  2. At the peer, shared/function/onbatch.go verifies the signature.
 //  3. functions/healthsink/healthsink.go gets the heartbeat. If it has no news, it waits for a few seconds in
 //     functions/healthsink/buffer.go.

@@ -1,7 +1,7 @@
 // Package target reads the file with the targets of notifications, and sends messages to them.
 //
 // To add a kind of target, add its [Kind] and check its settings in this file. For a webhook, return its body in
-// webhook.go.
+// webhook.go. For another transport, extend [Target.Send].
 package target
 
 import (

@@ -2,6 +2,9 @@
 //
 // Package health has the checks. The function topologyquery collects their results in one list. The console, the
 // commands, /health, the metric, the notifications and the heartbeats all report the result of [Read].
+//
+// To add a kind, add its constant, its place in [Kinds] and its phrase in kinds.go, and its row in
+// docs/reference/problems.md.
 package problems
 
 import (
