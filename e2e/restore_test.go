@@ -255,3 +255,35 @@ func TestRestoreUndoesNoEditAtPeerThatIsAwayForLong(t *testing.T) {
 	m.Sites[1].Serve()
 	natstest.Eventually(t, "both sites have the edits", func() bool { return isCorrected(0) && isCorrected(1) })
 }
+
+// Only one of the two alerts reaches the peer before the restore.
+func TestRestoreSharesNoSecretThatWasRemovedBeforeLabelChanged(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, meshtest.Options{Settings: comparing})
+	ids := map[string]string{}
+	for _, title := range []string{"delivered", "unsent"} {
+		n := from("edr", title, federation.High)
+		n.Description, n.TLP = "secret", federation.TLPRed
+		ids[title] = m.raise(t, 0, n).ID
+	}
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, databaseFile(m.Sites[0]), backup)
+	m.change(t, 0, ids["delivered"], federation.AlertPatch{Description: new("removed"), TLP: federation.TLPAmber})
+	m.arrives(t, 1, "delivered")
+	// No gate admits this severity, so no peer can return the edit.
+	m.change(t, 0, ids["unsent"], federation.AlertPatch{Description: new("removed"), Severity: federation.Info})
+	m.change(t, 0, ids["unsent"], federation.AlertPatch{TLP: federation.TLPAmber})
+	m.Sites[0].Stop()
+	replaceDatabase(t, m.Sites[0], backup)
+	m.Sites[0].Serve()
+	for i := range 2 {
+		natstest.Eventually(t, "the site has the edit and the label amber", func() bool {
+			a := m.titled(t, i, "delivered")[0]
+			return !a.Withheld() && a.Description == "removed"
+		})
+	}
+	if a := m.titled(t, 0, "unsent")[0]; a.TLP != federation.TLPRed || a.Severity != federation.Info {
+		t.Errorf("the alert without its edit is %+v, want it red, with the restored severity", a)
+	}
+}

@@ -11,7 +11,7 @@ import (
 
 func TestMuteRulesDuringRecoveryOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t, lostMuteRuleSharesNoContentOfBackup, lostDeletionOfMuteRuleSharesNoContentOfBackup,
-		returnedPolicySharesNoContentOfBackup, releasedAlertReplacesNothingAndDoesNotWait, returnedAlertStillReportsItsMute)
+		returnedPolicySharesNoContentOfBackup, releasedAlertDoesNotWaitForSilentPeer, returnedAlertStillReportsItsMute)
 }
 
 // recoverFrom begins a recovery a minute later.
@@ -65,14 +65,22 @@ func returnedPolicySharesNoContentOfBackup(t *testing.T, f dbtest.Fixture) {
 	expectVersionAfterRecovery(t, s, a.ID)
 }
 
-func releasedAlertReplacesNothingAndDoesNotWait(t *testing.T, f dbtest.Fixture) {
+func releasedAlertDoesNotWaitForSilentPeer(t *testing.T, f dbtest.Fixture) {
 	s := dbtest.NewMuteSite(t, f)
 	rule := s.Mute(federation.NewMuteRule{Source: s.Source})
 	s.Report(dbtest.Scan("scan", "ws-1"))
 	dbtest.Must(s.DeleteMuteRule(t.Context(), rule.ID, s.Now))(t)
 	recoverFrom(t, s)
 	s.Apply()
-	dbtest.Equal(t, "versions", s.ShareDue(), []string{"scan v2"})
+	dbtest.Equal(t, "versions during the recovery", len(s.ShareDue()), 0)
+	s.Now = s.Now.Add(federation.ReturnTime)
+	finish := func(state *recoverydb.State) {
+		state.Last.FinishedAt, state.Last.Silent = s.Now, []federation.SiteID{"site-c"}
+	}
+	if err := s.ChangeRecoveryState(t.Context(), finish); err != nil {
+		t.Fatal(err)
+	}
+	dbtest.Equal(t, "versions, which must replace none at the silent peer", s.ShareDue(), []string{"scan v2"})
 }
 
 func returnedAlertStillReportsItsMute(t *testing.T, f dbtest.Fixture) {

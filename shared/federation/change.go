@@ -149,6 +149,10 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 			a.Retraction, a.Attention = &Retraction{At: at, Reason: strings.TrimSpace(p.Retraction)}, nil
 		}
 		a.noteEdit(p, was)
+		if !a.hasTextsOf(was) {
+			a.Tracking.EditedAt = at
+		}
+		a.Tracking.Recovery.LaterTLP = "" // the editor relies on the present label
 	}
 	if reflect.DeepEqual(a, was) {
 		return was, nil
@@ -169,6 +173,12 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 		a.noteShared(at)
 	}
 	return a, nil
+}
+
+// hasTextsOf reports whether two states of an alert agree in the editable fields that can contain a secret.
+func (a Alert) hasTextsOf(b Alert) bool {
+	hasSameLists := slices.Equal(a.AffectedAssets, b.AffectedAssets) && slices.Equal(a.IOCs, b.IOCs)
+	return hasSameLists && a.Title == b.Title && a.Description == b.Description
 }
 
 // nextVersion returns the number of a version that is created now: the age of the alert in tenths of a second, or the

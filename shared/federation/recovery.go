@@ -123,6 +123,13 @@ func (a Alert) Recover(returned Alert, stripped ...IOCType) (Alert, bool) {
 	if returned.Version <= a.Version && !returned.hasNewerContentThan(a) {
 		return a, false
 	}
+	hasEdit := !returned.Withheld() && !returned.UpdatedAt.Before(a.Tracking.Recovery.EditedAt)
+	if a.AwaitsEdit() && hasEdit {
+		a.TLP = a.Tracking.Recovery.LaterTLP
+		if a.Version >= returned.Version { // the peers may have this version without content
+			a.Version++
+		}
+	}
 	recovery := a.recoveryAfter(returned)
 	asReturned := a.asReturned(returned)
 	asReturned.keepIOCs(a, stripped)
@@ -242,11 +249,18 @@ type WithheldRecovery struct {
 	// HasLastSeverity is set if the severity has returned with the restriction that withholds the alert. No peer then has
 	// a later one.
 	HasLastSeverity bool `json:"has_last_severity,omitempty"`
+	// LaterTLP is a restored label that allows sharing. It applies when a peer returns the edit from EditedAt.
+	LaterTLP TLP       `json:"later_tlp,omitempty"`
+	EditedAt time.Time `json:"edited_at,omitzero"`
 }
 
 // MayLackContent reports whether a withheld local alert has its content from a backup or from a peer. Both may lack the
 // last changes before the alert was taken back.
 func (a Alert) MayLackContent() bool { return a.Withheld() && a.Tracking.Recovery.ContentVersion > 0 }
+
+// AwaitsEdit reports whether the label of a local alert forbids sharing only until a peer returns a lost edit; see
+// [Alert.Restrict].
+func (a Alert) AwaitsEdit() bool { return a.Tracking.Recovery.LaterTLP != "" }
 
 // contentVersion returns the version whose content a local alert has.
 func (a Alert) contentVersion() int {
@@ -352,11 +366,18 @@ type AlertRestriction struct {
 	TLP        TLP         `json:"tlp"`
 	Severity   Severity    `json:"severity,omitempty"` // empty unless a person has set it
 	Retraction *Retraction `json:"retraction,omitempty"`
+	EditedAt   time.Time   `json:"edited_at,omitzero"` // of the content that the label is for; see [Tracking.EditedAt]
+}
+
+// DecidesLike reports whether two restrictions have the same decisions.
+func (r AlertRestriction) DecidesLike(other AlertRestriction) bool {
+	r.EditedAt = other.EditedAt
+	return reflect.DeepEqual(r, other)
 }
 
 // Restriction returns the decisions of people about a local alert.
 func (a Alert) Restriction() AlertRestriction {
-	r := AlertRestriction{TLP: a.TLP.OrDefault(), Retraction: a.Retraction}
+	r := AlertRestriction{TLP: a.TLP.OrDefault(), Retraction: a.Retraction, EditedAt: a.Tracking.EditedAt}
 	if a.IsEdited("severity") {
 		r.Severity = a.Severity
 	}
@@ -372,8 +393,18 @@ const RecoveryDelay = 100 * 365 * 24 * time.Hour
 
 // Restrict returns a local alert with decisions that a restore had undone. It keeps its version, so that the peers
 // still return the newer one. If none does, they get the decisions after the recovery.
+//
+// A person may have removed a secret before allowing the sharing. So an alert that lacks this edit keeps a label that
+// forbids sharing, until a peer returns the edit.
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
-	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
+	a.Retraction = cmp.Or(r.Retraction, a.Retraction)
+	recovery := &a.Tracking.Recovery
+	allowsSharing := r.TLP.Shareable() && a.Retraction == nil && !a.TLP.OrDefault().Shareable()
+	if allowsSharing && a.Tracking.EditedAt.Before(r.EditedAt) {
+		recovery.LaterTLP, recovery.EditedAt = r.TLP, r.EditedAt
+	} else {
+		a.TLP, recovery.LaterTLP, recovery.EditedAt = r.TLP, "", time.Time{}
+	}
 	if a.Retraction != nil && a.Retraction.At.After(a.UpdatedAt) { // retention counts from this change
 		a.UpdatedAt = a.Retraction.At
 	}
@@ -382,9 +413,12 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
 	}
-	a.Tracking.Recovery.ContentVersion = a.contentVersion() // a next version without content must not hide that of a peer
-	a.Tracking.Recovery.HasLastSeverity = r.Severity != "" && a.Withheld()
+	recovery.ContentVersion = a.contentVersion() // a next version without content must not hide that of a peer
+	recovery.HasLastSeverity = r.Severity != "" && a.Withheld() && !a.AwaitsEdit()
 	a.ShareAt = new(now.UTC().Truncate(time.Microsecond).Add(RecoveryDelay))
+	if a.AwaitsEdit() { // a version would retract the alert at a peer that is away with the edit
+		a.ShareAt = nil
+	}
 	return a
 }
 

@@ -207,6 +207,33 @@ func TestContentReturnsAfterRestoredRestrictionHasGotNewVersion(t *testing.T) {
 	}
 }
 
+func TestRestoredLabelSharesNoContentThatWasEditedBeforeIt(t *testing.T) {
+	first := federation.NewAlert{Title: "Beacon", Description: "secret", Severity: federation.High, Source: "edr"}.
+		Alert("1", noon)
+	older := mustApply(t, first, federation.AlertPatch{Status: federation.Investigating})
+	red := mustApply(t, older, federation.AlertPatch{TLP: federation.TLPRed})
+	edited := mustApply(t, red, federation.AlertPatch{Description: new("removed")})
+	amber := mustApply(t, edited, federation.AlertPatch{TLP: federation.TLPAmber})
+	now := noon.Add(time.Hour)
+	if got := edited.Restrict(amber.Restriction(), now); got.TLP != federation.TLPAmber {
+		t.Errorf("a backup with the edit has the label %s, want amber", got.TLP)
+	}
+	for name, backup := range map[string]federation.Alert{"red": red, "amber": first.Restrict(red.Restriction(), now)} {
+		restored, _ := backup.Restrict(amber.Restriction(), now).Recover(recovered(t, returned(t, older)).Alert)
+		if !restored.Withheld() || restored.ShareAt != nil {
+			t.Errorf("%s backup: got %+v, want it withheld, without a next version", name, restored)
+		}
+		got, _ := restored.Recover(recovered(t, returned(t, amber)).Alert)
+		if got.TLP != amber.TLP || got.Description != amber.Description || got.Version != amber.Version {
+			t.Errorf("%s backup: got %+v after the return of the edit, want %+v", name, got, amber)
+		}
+		later := mustApply(t, restored, federation.AlertPatch{Title: new("another secret")})
+		if got, _ := later.Recover(recovered(t, returned(t, amber)).Alert); !got.Withheld() {
+			t.Errorf("%s backup: an edit under a strict label has got the label %s", name, got.TLP)
+		}
+	}
+}
+
 func TestReturnShowsThatRestoredAndThenErasedAlertWasShared(t *testing.T) {
 	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
 		Alert("1", noon)

@@ -104,7 +104,7 @@ func (s Tables) decide(ctx context.Context, d Deciding, ids []string) (map[strin
 	for _, r := range rows {
 		gate, request := d.Gates.For(r.Site), r.Entry()
 		a, exists := alerts[r.AboutID]
-		if !exists || gate.Hold != "" {
+		if !exists || a.AwaitsEdit() || gate.Hold != "" {
 			continue
 		}
 		to, declined, err := requestedStatus(ctx, s.db.Reader, d.Own, d.Cover, gate, request, a)

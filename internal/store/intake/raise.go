@@ -216,8 +216,8 @@ func (s Tables) HasPendingVersions(ctx context.Context) (bool, error) {
 
 // dueVersion returns an alert from [lockDueAlerts] with its next version.
 //
-// A mute rule may have kept an alert of the backup from the peers. Its first version then gets the lowest number, so
-// that it need not wait: a peer that has got the alert since the backup ignores it, and returns its newer version.
+// A mute rule or a label may have kept an alert of the backup from the peers. Its first version gets the lowest number:
+// a peer that has got the alert since the backup ignores it, and returns its newer version.
 func dueVersion(a federation.Alert, last recoverydb.Recovery, at time.Time) federation.Alert {
 	a.ShareAt = &at // it can be in the future
 	next, _ := a.NextVersion(at)
@@ -233,13 +233,14 @@ func dueVersion(a federation.Alert, last recoverydb.Recovery, at time.Time) fede
 //
 // After a restore, a version of old content would replace the newer one at the peers. So the versions that were pending
 // in the backup, and those of restored restrictions, wait until all peers have returned their alerts. A restriction
-// without content waits only for the end of the recovery.
+// without content, and the first version for the peers, wait only for the end of the recovery.
 func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at time.Time,
 	limit int) ([]alertdb.Row, error) {
 	var due, ahead []alertdb.Row
 	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
 	if state.Last.IsOpen() || len(state.Last.Silent) > 0 {
-		q = q.Where("(share_at >= ?0 OR updated_at >= ?0) IS TRUE", sqldb.Stamp(state.Last.NoticedAt)) // or changed since
+		isChangedSince := bun.SafeQuery("share_at >= ?0 OR updated_at >= ?0", sqldb.Stamp(state.Last.NoticedAt))
+		q = q.Where("(? OR ? AND shared_severity = '') IS TRUE", isChangedSince, !state.Last.IsOpen())
 	}
 	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil || len(due) == limit {
 		return due, err
@@ -250,8 +251,8 @@ func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at t
 	if state.IsRecovering() {
 		q = q.Where("?", isNotRestored)
 	} else if len(state.Last.Silent) > 0 {
-		q = q.Where("(? OR retracted_at IS NOT NULL OR tlp IN (?, ?)) IS TRUE", isNotRestored, federation.TLPAmberStrict,
-			federation.TLPRed)
+		q = q.Where("(? OR shared_severity = '' OR retracted_at IS NOT NULL OR tlp IN (?, ?)) IS TRUE", isNotRestored,
+			federation.TLPAmberStrict, federation.TLPRed)
 	}
 	err := sqldb.ForUpdateSkipping(q).Scan(ctx)
 	return append(due, ahead...), err

@@ -76,7 +76,7 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 			}
 			n++
 			if isStored {
-				err = updateRecovered(ctx, p, row, alert, at)
+				err = updateRecovered(ctx, p, own, row, alert, at)
 				events = append(events,
 					outboxdb.EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: at, Alert: &alert}, alert.ID))
 			} else {
@@ -123,13 +123,17 @@ func extendErasures(ctx context.Context, tx bun.IDB, own federation.SiteID, retu
 }
 
 // updateRecovered replaces a stored alert by the version that a peer has returned.
-func updateRecovered(ctx context.Context, p *sqldb.Pipe, before alertdb.Row, after federation.Alert,
-	at time.Time) error {
+func updateRecovered(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, before alertdb.Row,
+	after federation.Alert, at time.Time) error {
 	tx, err := p.Flush(ctx)
 	if err != nil {
 		return err
 	}
-	if err := alertdb.Replace(ctx, tx, p, at, alertdb.Change{Was: before, Now: after}); err != nil {
+	change := alertdb.Change{Was: before, Now: after}
+	if err := alertdb.Replace(ctx, tx, p, at, change); err != nil {
+		return err
+	}
+	if err := logdb.ShareOwners(ctx, tx, own, []alertdb.Change{change}, at); err != nil {
 		return err
 	}
 	if after.Withheld() {

@@ -230,7 +230,7 @@ func (u *update) restrict(ctx context.Context, before, after federation.Alert) e
 	if after.Origin != nil {
 		return nil
 	}
-	if r := after.Restriction(); !reflect.DeepEqual(r, before.Restriction()) {
+	if r := after.Restriction(); !r.DecidesLike(before.Restriction()) {
 		if err := restrictiondb.Record(ctx, u.tx, restrictiondb.KeyAlert+after.ID, r, u.At); err != nil {
 			return err
 		}

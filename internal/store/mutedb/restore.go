@@ -42,10 +42,9 @@ func Restore(ctx context.Context, p *sqldb.Pipe, id string, rule *federation.Mut
 
 // afterRecovery returns an alert that a rule has changed, with its next version delayed until an open recovery has
 // ended; see [federation.RecoveryDelay]. A version that another change has scheduled since the restore keeps its time.
-// So does the first version for the peers, which gets a number that replaces nothing.
 func afterRecovery(r recoverydb.Recovery, before alertdb.Row, a federation.Alert, at time.Time) federation.Alert {
 	mayBeOutdated := r.IsOpen() && a.CreatedAt.Before(r.NoticedAt)
-	if !mayBeOutdated || a.ShareAt == nil || a.SharedSeverity == "" {
+	if !mayBeOutdated || a.ShareAt == nil {
 		return a
 	}
 	a.ShareAt = new(sqldb.Stamp(at.Add(federation.RecoveryDelay)).Time)

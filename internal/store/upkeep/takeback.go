@@ -59,7 +59,7 @@ func (s Tables) TakeBackCopies(ctx context.Context, own federation.SiteID, after
 func (s Tables) takeBack(ctx context.Context, own federation.SiteID, about string, withheldAt, at time.Time) error {
 	return s.db.Write(ctx, "taking back the copies of "+about, func(ctx context.Context, tx bun.Tx) error {
 		return withEraser(ctx, tx, own, about, at, func(x *eraser) error {
-			isWithheld := x.alert != nil && x.alert.Withheld()
+			isWithheld := x.alert != nil && x.alert.Withheld() && !x.alert.AwaitsEdit()
 			return x.orderCopies(ctx, about, NewErasure{Reason: takeBackReason}, func(e federation.Entry) bool {
 				return e.TLP.Shareable() && !e.IsErased() && (isWithheld || e.At.Before(withheldAt))
 			})
