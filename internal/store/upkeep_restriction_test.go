@@ -1,11 +1,13 @@
 package store_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/dbtest"
+	"github.com/auroramesh/auroramesh/internal/store/logdb"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
@@ -13,12 +15,12 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// These tests restore a backup that is older than the alert.
 func TestRestrictionOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		returnedAlertGetsItsLabelAndRetraction,
 		lostErasedAlertDoesNotReturnFromLog,
 		revocationSurvivesRestore,
+		alertThatAwaitsEditKeepsItsCopiesAndClosures,
 	)
 }
 
@@ -100,4 +102,45 @@ func lostErasedAlertDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {
 	applyDue(t, s, now)
 	dbtest.Equal(t, "after a peer has returned it", readSecret(t, s, now).Outcome, federation.KnownAgain)
 	dbtest.Equal(t, "titles", dbtest.Titles(t, s), []string{"Erased alert"})
+}
+
+func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture) {
+	lost, s, ctx, own := storetest.Open(t), f.Migrated(t), t.Context(), dbtest.Own.ID
+	a := put(t, lost, "secret", dbtest.After(-time.Hour), federation.New)
+	if _, _, err := s.RaiseAlert(ctx, a, nil); err != nil {
+		t.Fatal(err)
+	}
+	for i, patch := range []federation.AlertPatch{{TLP: federation.TLPRed}, {Title: new("clean"), TLP: federation.TLPAmber}} {
+		dbtest.Must(lost.UpdateAlert(ctx, own, a.ID, patch, dbtest.After(time.Duration(i-2)*time.Minute), nil))(t)
+	}
+	clean := dbtest.Must(lost.Alert(ctx, a.ID))(t)
+	caseID := dbtest.OpenCase(t, s, dbtest.OpenedAs("later", clean.Severity), dbtest.Invited("site-b"),
+		logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(own, clean))(t)})
+	for _, r := range dbtest.Must(lost.Uncopied(ctx, 100))(t) {
+		dbtest.Must(s.ImportRestriction(ctx, own, r, dbtest.T0))(t)
+	}
+	dbtest.Equal(t, "label", dbtest.Must(s.Alert(ctx, a.ID))(t).TLP, federation.TLPRed)
+
+	dbtest.Must(s.TakeBackCopies(ctx, own, 0, dbtest.T0))(t)
+	entries := dbtest.Must(logdb.EntriesAbout(ctx, dbtest.DB(s).Reader, federation.AboutCase(caseID)))(t)
+	dbtest.Equal(t, "a copy is erased", slices.ContainsFunc(entries, federation.Entry.IsErased), false)
+
+	storeLog(t, s, []federation.Entry{{
+		ID: dbtest.NewID(t), Site: "site-b", Kind: federation.EntryNote, About: federation.AboutAlert(own, a.ID), Order: 1,
+		At: dbtest.T0, TLP: federation.TLPAmber, Body: []byte(`{"close":"resolved","case":""}`),
+	}})
+	gates := dbtest.Must(s.Gates(ctx, own, federation.Outbound, dbtest.EveryGate))(t)
+	closed := func() (titles []string) {
+		err := closeRequested(ctx, s, own, gates, func(_ federation.Entry, a federation.Alert, _ federation.AlertStatus) error {
+			titles = append(titles, a.Title)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return titles
+	}
+	dbtest.Equal(t, "closures before the return", len(closed()), 0)
+	dbtest.Must(s.RecoverAlerts(ctx, own, returned(t, clean), dbtest.T0))(t)
+	dbtest.Equal(t, "closures after the return", closed(), []string{"clean"})
 }
