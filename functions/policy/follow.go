@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/alert/mute"
 	"github.com/auroramesh/auroramesh/internal/sharing/policyfile"
 	"github.com/auroramesh/auroramesh/internal/sitelog/filetransfer"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -66,7 +67,7 @@ func (p policy) applyNewest(ctx context.Context) error {
 	} else if !isSigned { // the publisher can publish it again; until then, the policy before applies
 		problem := fmt.Sprintf("policy %d was rejected, because %s has not signed it in this form", body.Number, newest.Site)
 		p.log.WarnContext(ctx, "policy rejected", "problem", problem)
-		if err := p.store.DeletePolicy(ctx, newest.ID, problem); err != nil {
+		if err := p.store.DeletePolicy(ctx, inForce, newest.ID, problem); err != nil {
 			return err
 		}
 		p.announce(ctx)
@@ -77,7 +78,7 @@ func (p policy) applyNewest(ctx context.Context) error {
 		return nil //nolint:nilerr // the next call continues
 	}
 	if err != nil {
-		return p.postpone(ctx, inForce.Problem, fmt.Sprintf("policy %d is not applied: %v", body.Number, err))
+		return p.postpone(ctx, inForce, fmt.Sprintf("policy %d is not applied: %v", body.Number, err))
 	}
 	if err := p.store.ApplyPolicy(ctx, *newest, rules, p.now()); err != nil {
 		return err
@@ -88,12 +89,12 @@ func (p policy) applyNewest(ctx context.Context) error {
 }
 
 // postpone stores and logs why the newest policy is not applied yet. The one before stays in force.
-func (p policy) postpone(ctx context.Context, known, problem string) error {
-	if problem == known {
+func (p policy) postpone(ctx context.Context, inForce policydb.Policy, problem string) error {
+	if problem == inForce.Problem {
 		return nil
 	}
 	p.log.WarnContext(ctx, "the newest policy is not applied", "problem", problem)
-	if err := p.store.SetPolicyProblem(ctx, problem); err != nil {
+	if err := p.store.SetPolicyProblem(ctx, inForce, problem); err != nil {
 		return err
 	}
 	p.announce(ctx)

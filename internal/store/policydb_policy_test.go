@@ -21,6 +21,7 @@ func TestPolicyOnEveryDatabase(t *testing.T) {
 		policyAppliesToNewRecordsAndGates,
 		muteRulesOfPolicyReplaceThoseBefore,
 		publishedPolicyGetsNextNumber,
+		lateFailureLeavesNoProblemAfterNewerPolicy,
 		policyIsNewestOnlyAfterWholeLogWasRead,
 		replacedPoliciesAreDeleted,
 		policyIsTriedOnStoredAlerts,
@@ -237,4 +238,20 @@ func newPolicyEndsHoldOfPublisherThatHasLostTwo(t *testing.T, f dbtest.Fixture) 
 	dbtest.Equal(t, "hold after the restore", holds(), true)
 	dbtest.Equal(t, "number", dbtest.Publish(t, s, federation.Policy{}, dbtest.T0).Number, int64(3))
 	dbtest.Equal(t, "hold after the new policy", holds(), false)
+}
+
+// Fetching the files of one policy can time out after another call has applied the next one.
+func lateFailureLeavesNoProblemAfterNewerPolicy(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	problemAfter := func(inForce policydb.Policy) string {
+		if err := s.SetPolicyProblem(ctx, inForce, "a file is missing"); err != nil {
+			t.Fatal(err)
+		}
+		return dbtest.Must(s.Policy(ctx))(t).Problem
+	}
+	dbtest.Publish(t, s, federation.Policy{}, dbtest.T0)
+	first := dbtest.Must(s.Policy(ctx))(t)
+	dbtest.Equal(t, "problem while the first policy applies", problemAfter(first), "a file is missing")
+	dbtest.Publish(t, s, federation.Policy{}, dbtest.T0)
+	dbtest.Equal(t, "problem after the next policy", problemAfter(first), "")
 }

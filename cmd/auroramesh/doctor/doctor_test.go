@@ -32,6 +32,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/settings"
 	"github.com/auroramesh/auroramesh/internal/store"
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
+	"github.com/auroramesh/auroramesh/internal/store/policydb"
 	"github.com/auroramesh/auroramesh/internal/testkit/natstest"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
@@ -681,7 +682,7 @@ func TestPolicyCheckReportsWhyNewestPolicyIsNotApplied(t *testing.T) {
 	if got := policy(t.Context(), p); len(got) != 1 || !strings.Contains(got[0].Problem, "site-c, a site that it does not know") {
 		t.Errorf("unknown publisher: %+v", got)
 	}
-	if err := st.SetPolicyProblem(t.Context(), "policy 7 was rejected"); err != nil {
+	if err := st.SetPolicyProblem(t.Context(), policydb.Policy{}, "policy 7 was rejected"); err != nil {
 		t.Fatal(err)
 	}
 	if got := policy(t.Context(), p); len(got) != 1 || got[0].Problem != "policy 7 was rejected" {

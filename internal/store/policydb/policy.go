@@ -271,23 +271,26 @@ func (s Tables) EndPolicy(ctx context.Context, at time.Time) (ended bool, err er
 	return ended, err
 }
 
-// SetPolicyProblem stores why the newest policy is not applied. Applying a policy clears it.
-func (s Tables) SetPolicyProblem(ctx context.Context, problem string) error {
-	return sqldb.Failed("storing the problem of a policy", setPolicyProblem(ctx, s.db.Writer, problem))
+// SetPolicyProblem stores why the newest policy is not applied. Applying a policy clears it. The problem is
+// outdated and not stored if another call has replaced inForce, which is the policy from before the failed attempt.
+func (s Tables) SetPolicyProblem(ctx context.Context, inForce Policy, problem string) error {
+	return sqldb.Failed("storing the problem of a policy", setPolicyProblem(ctx, s.db.Writer, inForce, problem))
 }
 
-func setPolicyProblem(ctx context.Context, db bun.IDB, problem string) error {
-	_, err := db.NewUpdate().Model((*PolicyRow)(nil)).Set("problem = ?", problem).Where("one = 1").Exec(ctx)
+func setPolicyProblem(ctx context.Context, db bun.IDB, inForce Policy, problem string) error {
+	_, err := db.NewUpdate().Model((*PolicyRow)(nil)).Set("problem = ?", problem).Where("one = 1").
+		Where("entry_id = ?", inForce.EntryID).Exec(ctx)
 	return err
 }
 
-// DeletePolicy deletes the entry of a policy that its publisher has not signed, and stores the problem.
-func (s Tables) DeletePolicy(ctx context.Context, entryID, problem string) error {
+// DeletePolicy deletes the entry of a policy that its publisher has not signed, and stores the problem as
+// [Tables.SetPolicyProblem] does.
+func (s Tables) DeletePolicy(ctx context.Context, inForce Policy, entryID, problem string) error {
 	return s.db.Write(ctx, "deleting a policy", func(ctx context.Context, tx bun.Tx) error {
 		if err := logdb.Delete(ctx, tx, entryID); err != nil {
 			return err
 		}
-		return setPolicyProblem(ctx, tx, problem)
+		return setPolicyProblem(ctx, tx, inForce, problem)
 	})
 }
 
