@@ -129,8 +129,9 @@ func (j *judge) judgeWithoutOrigin(a *knownAlert) {
 	for _, site := range j.views.sites() {
 		for _, other := range j.views.sites() {
 			if site < other && reaches(site, other) && reaches(other, site) {
+				here, there := j.views.copyAt(site, a), j.views.copyAt(other, a)
 				// guarantee.md: while the origin is away, a site gets no old alerts.
-				if !a.isOld || j.views.copyAt(site, a).Version == j.views.copyAt(other, a).Version {
+				if here.Version == there.Version || (!a.isOld && j.isForwarded(a, here, there)) {
 					j.compare(a, site, other)
 				}
 			}
@@ -141,6 +142,16 @@ func (j *judge) judgeWithoutOrigin(a *knownAlert) {
 			}
 		}
 	}
+}
+
+// isForwarded reports whether the newer of two copies reaches other sites without its origin. By lost-site.md, this
+// needs a hub with that version, or a retraction.
+func (j *judge) isForwarded(a *knownAlert, here, there *shownAlert) bool {
+	hasNewer := func(hub string) bool {
+		atHub := j.views.copyAt(hub, a)
+		return atHub != nil && atHub.Version >= max(here.Version, there.Version)
+	}
+	return here.Retraction != nil || there.Retraction != nil || hasNewer(primarySite) || hasNewer(standbySite)
 }
 
 func (j *judge) judgeCopy(a *knownAlert, own *shownAlert, site string) {
