@@ -21,7 +21,7 @@ import (
 // Afterwards, it removes the silent peers that have returned theirs.
 func (s Site) finish(ctx context.Context) error {
 	last, err := s.Last(ctx)
-	if err != nil || (!last.IsOpen() && len(last.Silent) == 0) {
+	if err != nil || !last.AwaitsPeers() {
 		return err
 	}
 	silent, err := s.awaitedPeers(ctx, last.NoticedAt)
@@ -34,6 +34,10 @@ func (s Site) finish(ctx context.Context) error {
 	if len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
 		return nil
 	}
+	withoutEdit, err := s.store.AlertsAwaitingEdit(ctx)
+	if err != nil {
+		return err
+	}
 	err = s.store.ChangeRecoveryState(ctx, func(state *recoverydb.State) {
 		if state.Last.IsOpen() && state.Last.NoticedAt.Equal(last.NoticedAt) {
 			state.Last.FinishedAt, state.Last.Silent = s.now().UTC(), silent
@@ -41,7 +45,11 @@ func (s Site) finish(ctx context.Context) error {
 		}
 	})
 	if err == nil && !last.IsOpen() {
-		s.log.WarnContext(ctx, "recovery finished", "report", strings.Join(Report(last), " "))
+		report := Report(last)
+		if len(withoutEdit) > 0 {
+			report = append(report, "Alerts that are not shared, because their edit is lost: "+list(withoutEdit)+".")
+		}
+		s.log.WarnContext(ctx, "recovery finished", "report", strings.Join(report, " "))
 	}
 	return err
 }

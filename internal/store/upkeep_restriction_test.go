@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/store/meshdb"
 	"github.com/auroramesh/auroramesh/internal/store/outboxdb"
 	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
+	"github.com/auroramesh/auroramesh/internal/store/restrictiondb"
 	"github.com/auroramesh/auroramesh/internal/testkit/storetest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -21,6 +22,7 @@ func TestRestrictionOnEveryDatabase(t *testing.T) {
 		lostErasedAlertDoesNotReturnFromLog,
 		revocationSurvivesRestore,
 		alertThatAwaitsEditKeepsItsCopiesAndClosures,
+		repeatedLabelSurvivesSecondRestore,
 	)
 }
 
@@ -120,6 +122,9 @@ func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture
 		dbtest.Must(s.ImportRestriction(ctx, own, r, dbtest.T0))(t)
 	}
 	dbtest.Equal(t, "label", dbtest.Must(s.Alert(ctx, a.ID))(t).TLP, federation.TLPRed)
+	lower := federation.AlertPatch{Severity: federation.Low}
+	dbtest.Must(s.UpdateAlert(ctx, own, a.ID, lower, dbtest.After(time.Second), nil))(t)
+	dbtest.Equal(t, "alerts that await an edit", dbtest.Must(s.AlertsAwaitingEdit(ctx))(t), []string{a.ID})
 
 	dbtest.Must(s.TakeBackCopies(ctx, own, 0, dbtest.T0))(t)
 	entries := dbtest.Must(logdb.EntriesAbout(ctx, dbtest.DB(s).Reader, federation.AboutCase(caseID)))(t)
@@ -142,5 +147,30 @@ func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture
 	}
 	dbtest.Equal(t, "closures before the return", len(closed()), 0)
 	dbtest.Must(s.RecoverAlerts(ctx, own, returned(t, clean), dbtest.T0))(t)
+	dbtest.Equal(t, "alerts that still await an edit", len(dbtest.Must(s.AlertsAwaitingEdit(ctx))(t)), 0)
 	dbtest.Equal(t, "closures after the return", closed(), []string{"clean"})
+}
+
+func repeatedLabelSurvivesSecondRestore(t *testing.T, f dbtest.Fixture) {
+	ctx, own, a := t.Context(), dbtest.Own.ID, dbtest.AlertOf(t, "secret", dbtest.After(-time.Hour))
+	a.TLP = federation.TLPRed
+	var restrictions []restrictiondb.Restriction
+	restoreBackup := func(s *store.Store) *store.Store {
+		if _, _, err := s.RaiseAlert(ctx, a, nil); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range restrictions {
+			dbtest.Must(s.ImportRestriction(ctx, own, r, dbtest.T0))(t)
+		}
+		return s
+	}
+	for i, patch := range []federation.AlertPatch{
+		{Title: new("clean"), TLP: federation.TLPAmber}, {TLP: federation.TLPAmber},
+	} {
+		s := restoreBackup(storetest.Open(t))
+		dbtest.Equal(t, "label before the change", dbtest.Must(s.Alert(ctx, a.ID))(t).TLP, federation.TLPRed)
+		dbtest.Must(s.UpdateAlert(ctx, own, a.ID, patch, dbtest.After(time.Duration(i)*time.Minute), nil))(t)
+		restrictions = append(restrictions, dbtest.Must(s.Uncopied(ctx, 100))(t)...)
+	}
+	dbtest.Equal(t, "label", dbtest.Must(restoreBackup(f.Migrated(t)).Alert(ctx, a.ID))(t).TLP, federation.TLPAmber)
 }

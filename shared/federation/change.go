@@ -149,10 +149,13 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 			a.Retraction, a.Attention = &Retraction{At: at, Reason: strings.TrimSpace(p.Retraction)}, nil
 		}
 		a.noteEdit(p, was)
-		if !a.hasTextsOf(was) {
+		hasNewText := !a.hasTextsOf(was)
+		if hasNewText && (was.Withheld() || a.Withheld()) {
 			a.Tracking.EditedAt = at
 		}
-		a.Tracking.Recovery.LaterTLP = "" // the editor relies on the present label
+		if reliesOnLabel := hasNewText || p.TLP != "" || p.Retraction != ""; reliesOnLabel && a.AwaitsEdit() {
+			a.stopAwaitingEdit(at)
+		}
 	}
 	if reflect.DeepEqual(a, was) {
 		return was, nil
@@ -178,7 +181,7 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 // hasTextsOf reports whether two states of an alert agree in the editable fields that can contain a secret.
 func (a Alert) hasTextsOf(b Alert) bool {
 	hasSameLists := slices.Equal(a.AffectedAssets, b.AffectedAssets) && slices.Equal(a.IOCs, b.IOCs)
-	return hasSameLists && a.Title == b.Title && a.Description == b.Description
+	return hasSameLists && a.Title == b.Title && a.Description == b.Description && a.AssetType == b.AssetType
 }
 
 // nextVersion returns the number of a version that is created now: the age of the alert in tenths of a second, or the

@@ -171,7 +171,7 @@ type Tracking struct {
 	Sender string `json:"sender,omitempty"`
 	// Edited lists the fields that a person has set. Records do not change these fields.
 	Edited []string `json:"edited,omitempty"`
-	// EditedAt is when a person last changed the title, the description, the assets or the IOCs.
+	// EditedAt is the time of the last edit of a text, an asset or an IOC under a label that forbids sharing.
 	EditedAt time.Time `json:"edited_at,omitzero"`
 	// IsRated is set if an own function has set the severity. Records treat it like a severity that a person has set.
 	IsRated bool `json:"is_rated,omitempty"`

@@ -125,7 +125,7 @@ func (a Alert) Recover(returned Alert, stripped ...IOCType) (Alert, bool) {
 	}
 	hasEdit := !returned.Withheld() && !returned.UpdatedAt.Before(a.Tracking.Recovery.EditedAt)
 	if a.AwaitsEdit() && hasEdit {
-		a.TLP = a.Tracking.Recovery.LaterTLP
+		a.TLP, a.Tracking.EditedAt = a.Tracking.Recovery.LaterTLP, a.Tracking.Recovery.EditedAt
 		if a.Version >= returned.Version { // the peers may have this version without content
 			a.Version++
 		}
@@ -262,6 +262,12 @@ func (a Alert) MayLackContent() bool { return a.Withheld() && a.Tracking.Recover
 // [Alert.Restrict].
 func (a Alert) AwaitsEdit() bool { return a.Tracking.Recovery.LaterTLP != "" }
 
+// stopAwaitingEdit makes the present label final. The peers learn about it after the recovery.
+func (a *Alert) stopAwaitingEdit(at time.Time) {
+	a.Tracking.Recovery.LaterTLP, a.Tracking.Recovery.EditedAt = "", time.Time{}
+	a.ScheduleShare(at.Add(RecoveryDelay))
+}
+
 // contentVersion returns the version whose content a local alert has.
 func (a Alert) contentVersion() int {
 	if a.MayLackContent() {
@@ -378,6 +384,9 @@ func (r AlertRestriction) DecidesLike(other AlertRestriction) bool {
 // Restriction returns the decisions of people about a local alert.
 func (a Alert) Restriction() AlertRestriction {
 	r := AlertRestriction{TLP: a.TLP.OrDefault(), Retraction: a.Retraction, EditedAt: a.Tracking.EditedAt}
+	if a.AwaitsEdit() {
+		r.TLP, r.EditedAt = a.Tracking.Recovery.LaterTLP, a.Tracking.Recovery.EditedAt
+	}
 	if a.IsEdited("severity") {
 		r.Severity = a.Severity
 	}
@@ -427,6 +436,11 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 func (a Alert) RestrictReturned(r AlertRestriction, now time.Time) Alert {
 	if a.TLP.OrDefault().Stricter(r.TLP) {
 		r.TLP = a.TLP.OrDefault()
+	}
+	if hasEdit := !a.Withheld() && !a.UpdatedAt.Before(r.EditedAt); hasEdit {
+		a.Tracking.EditedAt = r.EditedAt
+	} else if !a.Withheld() && r.TLP.Shareable() { // the peer has missed the strict label under which it was edited
+		a.TLP = TLPRed
 	}
 	next := a.Restrict(r, now)
 	if next.TLP == a.TLP.OrDefault() && next.Severity == a.Severity && (r.Retraction == nil || a.Retraction != nil) {

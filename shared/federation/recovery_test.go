@@ -234,6 +234,63 @@ func TestRestoredLabelSharesNoContentThatWasEditedBeforeIt(t *testing.T) {
 	}
 }
 
+func TestRatingKeepsRestoredLabelOfAlertThatAwaitsEdit(t *testing.T) {
+	red := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
+		Alert("1", noon)
+	amber := mustApply(t, red, federation.AlertPatch{Title: new("removed"), TLP: federation.TLPAmber})
+	now := noon.Add(time.Hour)
+	restored := red.Restrict(amber.Restriction(), now)
+	byFunction, err := restored.ApplyTriage(federation.FunctionResult{Severity: federation.Critical}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	byPerson, err := restored.Apply(federation.AlertPatch{Severity: federation.Critical}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for author, rated := range map[string]federation.Alert{"function": byFunction, "person": byPerson} {
+		if again := red.Restrict(rated.Restriction(), now); !again.AwaitsEdit() {
+			t.Errorf("rating of a %s: after a second restore the alert is %+v, want it to await the edit", author, again)
+		}
+		got, _ := rated.Recover(recovered(t, returned(t, amber)).Alert)
+		if got.Withheld() || got.Title != amber.Title || got.Severity != federation.Critical || got.Version <= amber.Version {
+			t.Errorf("rating of a %s: got %+v, want a new version with the edit and the rating", author, got)
+		}
+		if again := red.Restrict(got.Restriction(), now); !again.AwaitsEdit() {
+			t.Errorf("rating of a %s: the restriction after the return shares %q", author, again.Title)
+		}
+	}
+	for _, patch := range []federation.AlertPatch{
+		{TLP: federation.TLPRed}, {Retraction: "a test"}, {Title: new("other")}, {AssetType: new("other")},
+	} {
+		got := mustApply(t, restored, patch)
+		if got.AwaitsEdit() || got.Restriction().TLP != federation.TLPRed || got.ShareAt == nil {
+			t.Errorf("after %+v: got %+v, want it red, with a next version that retracts it", patch, got)
+		}
+	}
+}
+
+func TestReturnedAlertAwaitsOnlyEditUnderStrictLabel(t *testing.T) {
+	first := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr"}.Alert("1", noon)
+	edit := federation.AlertPatch{Title: new("removed"), TLP: federation.TLPGreen}
+	afterRed := mustApply(t, mustApply(t, first, federation.AlertPatch{TLP: federation.TLPRed}), edit)
+	old, now := recovered(t, returned(t, first)).Alert, noon.Add(time.Hour)
+	if got := old.RestrictReturned(mustApply(t, first, edit).Restriction(), now); got.Withheld() {
+		t.Errorf("an alert that was never red has the label %s", got.TLP)
+	}
+	newest := recovered(t, returned(t, afterRed)).Alert
+	if got := newest.RestrictReturned(afterRed.Restriction(), now); got.Withheld() || got.ShareAt != nil {
+		t.Errorf("the version with the edit is %+v, want it unchanged", got)
+	}
+	waiting := old.RestrictReturned(afterRed.Restriction(), now)
+	if !waiting.Withheld() || waiting.ShareAt != nil {
+		t.Errorf("the version before the edit is %+v, want it withheld, without a next version", waiting)
+	}
+	if got, _ := waiting.Recover(newest); got.Withheld() || got.Title != afterRed.Title {
+		t.Errorf("got %+v after the return of the edit, want it shared with the edit", got)
+	}
+}
+
 func TestReturnShowsThatRestoredAndThenErasedAlertWasShared(t *testing.T) {
 	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
 		Alert("1", noon)

@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/meshmap"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/store/recoverydb"
 	"github.com/auroramesh/auroramesh/internal/store/sqldb"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -57,7 +58,7 @@ func lostAlerts(ctx context.Context, p *probe) []Finding {
 	if err != nil {
 		return unreadable("the reconciliations", err)
 	}
-	var findings []Finding
+	findings := lostEdits(ctx, p, state.Last)
 	for with, r := range results {
 		if with.Direction == federation.Outbound && r.Extra > 0 {
 			findings = append(findings, Finding{
@@ -68,6 +69,24 @@ func lostAlerts(ctx context.Context, p *probe) []Finding {
 		}
 	}
 	slices.SortFunc(findings, func(a, b Finding) int { return cmp.Compare(a.Problem, b.Problem) })
+	return findings
+}
+
+// lostEdits looks for alerts that keep the label of the backup, because no peer has returned their edit.
+func lostEdits(ctx context.Context, p *probe, last recoverydb.Recovery) (findings []Finding) {
+	if last.FinishedAt.IsZero() {
+		return nil
+	}
+	ids, err := p.store.AlertsAwaitingEdit(ctx)
+	if err != nil {
+		return unreadable("the alerts", err)
+	}
+	for _, id := range ids {
+		findings = append(findings, Finding{
+			"the alert " + id + " is not shared, because a restore has undone the edit that allowed its sharing",
+			"Repeat the edit together with --tlp in one auroramesh alerts edit. To keep the alert here, set its present label.",
+		})
+	}
 	return findings
 }
 

@@ -241,6 +241,15 @@ func (s Tables) LocalVersions(ctx context.Context, ids []string) (map[string]int
 	return found, sqldb.Failed("reading the versions of alerts", err)
 }
 
+// AlertsAwaitingEdit returns the IDs of the local alerts for which [federation.Alert.AwaitsEdit] is true, except for
+// retracted ones. It reads all alerts.
+func (s Tables) AlertsAwaitingEdit(ctx context.Context) (ids []string, err error) {
+	err = s.db.Reader.NewSelect().Model((*Row)(nil)).Column("id").Where("origin_site IS NULL AND retracted_at IS NULL").
+		Where("tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed).Where("tracking LIKE ?", `%"later_tlp"%`).
+		Order("id").Scan(ctx, &ids)
+	return ids, sqldb.Failed("looking for alerts that await a lost edit", err)
+}
+
 // AlertsByOrigin returns the alerts that have the given IDs at their origin. It skips IDs that are not stored.
 func (s Tables) AlertsByOrigin(ctx context.Context, origin federation.SiteID,
 	ids []string) ([]federation.Alert, error) {

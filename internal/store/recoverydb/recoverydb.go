@@ -59,9 +59,12 @@ type Recovery struct {
 // IsOpen reports whether the site waits for its peers to return alerts.
 func (r Recovery) IsOpen() bool { return !r.NoticedAt.IsZero() && r.FinishedAt.IsZero() }
 
+// AwaitsPeers reports whether a peer may still return alerts, also after the end of the recovery.
+func (r Recovery) AwaitsPeers() bool { return r.IsOpen() || len(r.Silent) > 0 }
+
 // MayReturn reports whether a peer may still return a newer version of a local alert.
 func (r Recovery) MayReturn(a federation.Alert) bool {
-	return (r.IsOpen() || len(r.Silent) > 0) && a.CreatedAt.Before(r.NoticedAt)
+	return r.AwaitsPeers() && a.CreatedAt.Before(r.NoticedAt)
 }
 
 // Clock is the history of the clock of the site.
