@@ -238,9 +238,12 @@ func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at t
 	limit int) ([]alertdb.Row, error) {
 	var due, ahead []alertdb.Row
 	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
-	if state.Last.IsOpen() || len(state.Last.Silent) > 0 {
-		isChangedSince := bun.SafeQuery("share_at >= ?0 OR updated_at >= ?0", sqldb.Stamp(state.Last.NoticedAt))
-		q = q.Where("(? OR ? AND shared_severity = '') IS TRUE", isChangedSince, !state.Last.IsOpen())
+	isFirstVersion := bun.SafeQuery("shared_severity = ''")
+	isChangedSince := bun.SafeQuery("share_at >= ?0 OR updated_at >= ?0", sqldb.Stamp(state.Last.NoticedAt))
+	if state.Last.IsOpen() {
+		q = q.Where("(?) IS TRUE", isChangedSince)
+	} else if state.Last.AwaitsPeers() {
+		q = q.Where("(? OR ?) IS TRUE", isChangedSince, isFirstVersion)
 	}
 	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil || len(due) == limit {
 		return due, err
@@ -250,9 +253,9 @@ func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at t
 	isNotRestored := bun.SafeQuery("share_at < ?", sqldb.Stamp(at.Add(federation.RecoveryDelay/2)))
 	if state.IsRecovering() {
 		q = q.Where("?", isNotRestored)
-	} else if len(state.Last.Silent) > 0 {
-		q = q.Where("(? OR shared_severity = '' OR retracted_at IS NOT NULL OR tlp IN (?, ?)) IS TRUE", isNotRestored,
-			federation.TLPAmberStrict, federation.TLPRed)
+	} else if state.Last.AwaitsPeers() {
+		isWithheld := bun.SafeQuery("retracted_at IS NOT NULL OR tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed)
+		q = q.Where("(? OR ? OR ?) IS TRUE", isNotRestored, isFirstVersion, isWithheld)
 	}
 	err := sqldb.ForUpdateSkipping(q).Scan(ctx)
 	return append(due, ahead...), err

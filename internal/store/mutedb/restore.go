@@ -43,7 +43,7 @@ func Restore(ctx context.Context, p *sqldb.Pipe, id string, rule *federation.Mut
 // afterRecovery returns an alert that a rule has changed, with its next version delayed until an open recovery has
 // ended; see [federation.RecoveryDelay]. A version that another change has scheduled since the restore keeps its time.
 func afterRecovery(r recoverydb.Recovery, before alertdb.Row, a federation.Alert, at time.Time) federation.Alert {
-	mayBeOutdated := r.IsOpen() && a.CreatedAt.Before(r.NoticedAt)
+	mayBeOutdated := r.IsOpen() && r.MayReturn(a)
 	if !mayBeOutdated || a.ShareAt == nil {
 		return a
 	}
