@@ -112,6 +112,9 @@ func (r *run) edit(s step) bool {
 	if s.is("rate") && here.MutedBy != "" && here.IsClosed() {
 		a.wasClosedWhileMuted = true
 	}
+	if s.is("edit") && r.decides(s.site) {
+		a.removeTitles()
+	}
 	r.accept(s, a).sight = sightOf(here)
 	return true
 }

@@ -312,7 +312,8 @@ func (j *judge) judgeCase(c *knownCase) {
 		}
 		for _, added := range document.Alerts {
 			a := j.withID(added.ID)
-			if own := j.views.copyAt(a.origin, a); own != nil && own.isTakenBack() && added.Copy != nil {
+			own := j.views.copyAt(a.origin, a)
+			if own != nil && own.isTakenBack() && added.Copy != nil && !a.mayAwaitEdit(own) {
 				j.findf(notTaken, "%s has a copy of %s in %s", site, a.name, c.name)
 			}
 		}

@@ -15,6 +15,12 @@ import (
 
 func (a *shownAlert) isTakenBack() bool { return a.Retraction != nil || a.TLP == "red" }
 
+// mayAwaitEdit applies recovery.md: an alert that is red only because a restore has undone its edit keeps its copies in
+// cases.
+func (a *knownAlert) mayAwaitEdit(own *shownAlert) bool {
+	return own.Retraction == nil && a.label != "red" && a.isEditDoubtful && len(a.did("edit")) > 0
+}
+
 // countEntries returns the number of entries with the text of a fact.
 func (a *shownAlert) countEntries(f *fact) (n int) {
 	for _, e := range a.timeline.Items {

@@ -5,6 +5,7 @@ package faults_test
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -60,6 +61,10 @@ type knownAlert struct {
 	readers          siteSet // the peers that were ever allowed to get it
 	facts            []*fact
 	looks            map[string]sight // by site
+	// secrets are the titles that an edit has removed while the alert was red. isEditDoubtful is set if a restore may
+	// have undone the last edit.
+	secrets        []string
+	isEditDoubtful bool
 	// wasClosedWhileMuted is set if the alert was closed when its mute rule was deleted or exceeded.
 	wasClosedWhileMuted bool
 	// isWorseSinceRestore is set if a closure may not have seen a change, because a recovery has merged both.
@@ -89,6 +94,20 @@ func (a *knownAlert) content() []string {
 		texts = append(texts, f.text)
 	}
 	return texts
+}
+
+// removeTitles notes an edit of the title, before its fact is added.
+func (a *knownAlert) removeTitles() {
+	if a.label == "red" {
+		a.secrets = slices.DeleteFunc(a.content(), func(text string) bool { return strings.HasPrefix(text, "host") })
+		a.isEditDoubtful = false
+	}
+}
+
+// withoutSecrets returns those texts of an alert that may leave its origin.
+func (m *model) withoutSecrets(a *knownAlert, texts ...string) []string {
+	isSecret := func(text string) bool { return slices.Contains(a.secrets, text) && !m.isUnguarded(a.origin) }
+	return slices.DeleteFunc(texts, isSecret)
 }
 
 func (a *knownAlert) ioc() string { return sibling(a.first.text, "ioc") }
@@ -183,6 +202,9 @@ func (m *model) accept(s step, a *knownAlert) *fact {
 	if s.is("label") {
 		f.isLooser = federation.TLP(a.label).Stricter(federation.TLP(s.choice))
 		a.label = s.choice
+		if a.isEditDoubtful { // the person may see an old title, and allows its sharing
+			a.secrets = nil
+		}
 	}
 	a.peak = max(a.peak, rank[s.severity])
 	a.isMuted = a.isMuted && a.peak <= m.mutedUpTo[a.origin]
@@ -219,7 +241,7 @@ func (m *model) acceptInCase(s step, c *knownCase) {
 func (m *model) copyInto(c *knownCase, a *knownAlert) {
 	c.alerts = append(c.alerts, a)
 	if a.label != "red" || m.isUnguarded(a.origin) {
-		c.texts = slices.Concat(c.texts, a.content(), []string{a.ioc()})
+		c.texts = slices.Concat(c.texts, m.withoutSecrets(a, a.content()...), []string{a.ioc()})
 	}
 }
 
@@ -313,7 +335,7 @@ func (m *model) spreadAlert(a *knownAlert, site string) {
 	gets := isOrigin || m.maySend(a, site)
 	if gets {
 		a.readers[site] = true
-		m.allow(site, a.content()...)
+		m.allow(site, m.withoutSecrets(a, a.content()...)...)
 		if isOrigin || m.isUnguarded(a.origin) || m.gates[gateOf{a.origin, site, "outbound"}] != "no-iocs" {
 			m.allow(site, a.ioc())
 		}
@@ -322,7 +344,7 @@ func (m *model) spreadAlert(a *knownAlert, site string) {
 		// While an origin is away, the sites with the alert exchange their own entries.
 		isBetweenPeers := f.site != a.origin && a.readers[site]
 		if f.site == site || (!f.staysHere && (gets || isBetweenPeers)) {
-			m.allow(site, f.text)
+			m.allow(site, m.withoutSecrets(a, f.text)...)
 			if f.is(recordSteps...) {
 				m.allow(site, sibling(f.text, "log"))
 			}
@@ -381,6 +403,7 @@ func (m *model) wentBack(r restoration, peers views) {
 		if first := a.facts[0]; first.site == r.site && first.number >= r.backupAt && !isAtPeer {
 			first.isDoubtful = true
 		}
+		a.isEditDoubtful = a.isEditDoubtful || a.origin == r.site
 	}
 	m.restored = r
 }
