@@ -15,10 +15,12 @@
 //  5. functions/alertrelay/alertrelay.go reads the outbox (outboxdb.Outgoing), and deletes the confirmed messages.
 //  6. shared/function/store.go signs and publishes them. They wait in the stream of the site, at which peeradmit has
 //     created the consumers of each peer.
-//  7. At the peer, attach in shared/function/consume.go starts the pulls of pull.go, through aside.go. For each batch,
-//     it lets proof.go verify the signatures, calls the function, and acknowledges the batch after the next two steps.
-//  8. functions/alertsink/alertsink.go lets its package inbound apply the inbound gate to each alert
-//     (federation.SharedAlert). It gives the store the admitted ones, and a callback that creates their events.
+//  7. At the peer, shared/function/aside.go runs pullUntil of pull.go, which passes each batch to handOver in
+//     consume.go. There, prepare has the signatures verified, and deliver calls the function. It acknowledges the batch
+//     after the next two steps.
+//  8. functions/alertsink/alertsink.go gets the batch in receive; its New shows how a large one is divided first.
+//     receive lets its internal/inbound/gate.go apply the inbound gate to each alert (federation.SharedAlert). It gives
+//     the store the admitted ones, and a callback that creates their events.
 //  9. internal/store/intake/receive.go stores them (federation.Alert) with the events. The statement is in
 //     internal/store/alertdb/insert.go, and the unique index alerts_dedup_hash prevents a second copy.
 //
@@ -29,8 +31,8 @@
 // # The path of a heartbeat
 //
 //  1. functions/heartbeat/heartbeat.go counts the heartbeat (federation.Gossip) in the row of its site, adds its
-//     problems, lets each topic in functions/internal/gossip fill it, and calls shared/function/bus.go, which signs and
-//     publishes it.
+//     problems, lets each topic that functions/internal/gossip/gossip.go lists fill it, and calls
+//     shared/function/bus.go, which signs and publishes it.
 //  2. At the peer, shared/function/onbatch.go verifies the signature.
 //  3. functions/healthsink/healthsink.go gets the heartbeat. If it has no news, it waits for a few seconds in
 //     functions/healthsink/buffer.go.
