@@ -241,12 +241,14 @@ func (s Tables) LocalVersions(ctx context.Context, ids []string) (map[string]int
 	return found, sqldb.Failed("reading the versions of alerts", err)
 }
 
+// HasStrictLabel is the condition for alerts whose label forbids sharing.
+var HasStrictLabel = bun.SafeQuery("tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed)
+
 // AlertsAwaitingEdit returns the IDs of the local alerts for which [federation.Alert.AwaitsEdit] is true, except for
 // retracted ones. It reads all alerts.
 func (s Tables) AlertsAwaitingEdit(ctx context.Context) (ids []string, err error) {
 	err = s.db.Reader.NewSelect().Model((*Row)(nil)).Column("id").Where("origin_site IS NULL AND retracted_at IS NULL").
-		Where("tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed).Where("tracking LIKE ?", `%"later_tlp"%`).
-		Order("id").Scan(ctx, &ids)
+		Where("?", HasStrictLabel).Where("tracking LIKE ?", `%"later_tlp"%`).Order("id").Scan(ctx, &ids)
 	return ids, sqldb.Failed("looking for alerts that await a lost edit", err)
 }
 

@@ -254,7 +254,7 @@ func lockDueAlerts(ctx context.Context, db bun.IDB, state recoverydb.State, at t
 	if state.IsRecovering() {
 		q = q.Where("?", isNotRestored)
 	} else if state.Last.AwaitsPeers() {
-		isWithheld := bun.SafeQuery("retracted_at IS NOT NULL OR tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed)
+		isWithheld := bun.SafeQuery("retracted_at IS NOT NULL OR ?", alertdb.HasStrictLabel)
 		q = q.Where("(? OR ? OR ?) IS TRUE", isNotRestored, isFirstVersion, isWithheld)
 	}
 	err := sqldb.ForUpdateSkipping(q).Scan(ctx)

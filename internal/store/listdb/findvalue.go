@@ -141,8 +141,7 @@ func (s Tables) find(ctx context.Context, q match.Question, f alertdb.HitFilter,
 // forbids sharing. To tell such a value to another site would reveal it. If no alert matches a URL, its host counts.
 func (s Tables) OnlyInRestrictedAlerts(ctx context.Context,
 	terms []federation.SearchTerm) (restricted []federation.SearchTerm, err error) {
-	exists, err := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).
-		Where("tlp IN (?, ?)", federation.TLPAmberStrict, federation.TLPRed).Exists(ctx)
+	exists, err := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Where("?", alertdb.HasStrictLabel).Exists(ctx)
 	if err != nil || !exists { // an import asks for very many values
 		return nil, sqldb.Failed("looking for restricted alerts", err)
 	}
