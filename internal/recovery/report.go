@@ -17,6 +17,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/metric"
 )
 
+// firstContactTime is the time in which a peer that joined after the backup sends a heartbeat, by default. A recovery
+// that ends before it would not wait for this peer, and old content could replace the newer one there.
+const firstContactTime = 20 * time.Second
+
 // finish ends the open recovery and reports it, when all peers have returned their alerts or the time for that is over.
 // Afterwards, it removes the silent peers that have returned theirs.
 func (s Site) finish(ctx context.Context) error {
@@ -24,14 +28,21 @@ func (s Site) finish(ctx context.Context) error {
 	if err != nil || !last.AwaitsPeers() {
 		return err
 	}
-	silent, err := s.awaitedPeers(ctx, last.NoticedAt)
+	peers, err := s.store.Peers(ctx, s.bus.Site().ID)
+	if err != nil {
+		return err
+	}
+	silent, err := s.awaitedPeers(ctx, peers, last.NoticedAt)
 	if err != nil {
 		return err
 	}
 	if !last.IsOpen() {
 		return s.keepSilent(ctx, last, silent)
 	}
-	if len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
+	age := s.now().Sub(last.NoticedAt).Abs()
+	awaitsFirstPeer := len(peers) == 0 && age < firstContactTime
+	awaitsSilentPeer := len(silent) > 0 && age < federation.ReturnTime
+	if awaitsFirstPeer || awaitsSilentPeer {
 		return nil
 	}
 	withoutEdit, err := s.store.AlertsAwaitingEdit(ctx)
@@ -68,13 +79,10 @@ func (s Site) keepSilent(ctx context.Context, last recoverydb.Recovery, awaited 
 }
 
 // awaitedPeers returns the peers without a reconciliation in both directions that finds no loss up to the given time.
-func (s Site) awaitedPeers(ctx context.Context, upTo time.Time) ([]federation.SiteID, error) {
-	peers, err := s.store.Peers(ctx, s.bus.Site().ID)
-	if err != nil {
-		return nil, err
-	}
+func (s Site) awaitedPeers(ctx context.Context, peers []federation.SiteID,
+	upTo time.Time) ([]federation.SiteID, error) {
 	results, err := s.store.Reconciliations(ctx)
-	return slices.DeleteFunc(peers, func(peer federation.SiteID) bool {
+	return slices.DeleteFunc(slices.Clone(peers), func(peer federation.SiteID) bool {
 		in := results[deliverydb.PeerDirection{Peer: peer, Direction: federation.Inbound}]
 		out := results[deliverydb.PeerDirection{Peer: peer, Direction: federation.Outbound}]
 		return in.Until.After(upTo) && in.Lost == 0 && hasReturnedAll(out, upTo)
