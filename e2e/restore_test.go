@@ -261,6 +261,7 @@ func TestRestoreSharesNoSecretThatWasRemovedBeforeLabelChanged(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	m := start(t, meshtest.Options{Settings: comparing})
+	m.awaitPeers(t)
 	ids := map[string]string{}
 	for _, title := range []string{"delivered", "unsent"} {
 		n := from("edr", title, federation.High)
@@ -274,9 +275,7 @@ func TestRestoreSharesNoSecretThatWasRemovedBeforeLabelChanged(t *testing.T) {
 	// No gate admits this severity, so no peer can return the edit.
 	m.change(t, 0, ids["unsent"], federation.AlertPatch{Description: new("removed"), Severity: federation.Info})
 	m.change(t, 0, ids["unsent"], federation.AlertPatch{TLP: federation.TLPAmber})
-	m.Sites[0].Stop()
-	replaceDatabase(t, m.Sites[0], backup)
-	m.Sites[0].Serve()
+	m.restore(t, 0, backup)
 	for i := range 2 {
 		natstest.Eventually(t, "the site has the edit and the label amber", func() bool {
 			a := m.titled(t, i, "delivered")[0]
@@ -285,5 +284,14 @@ func TestRestoreSharesNoSecretThatWasRemovedBeforeLabelChanged(t *testing.T) {
 	}
 	if a := m.titled(t, 0, "unsent")[0]; a.TLP != federation.TLPRed || a.Severity != federation.Info {
 		t.Errorf("the alert without its edit is %+v, want it red, with the restored severity", a)
+	}
+	if want := "their edit is lost: " + ids["unsent"] + "."; !strings.Contains(m.Sites[0].Log(), want) {
+		t.Errorf("the report of the recovery lacks %q", want)
+	}
+	m.change(t, 0, ids["unsent"], federation.AlertPatch{Description: new("removed again"), Severity: federation.High})
+	m.change(t, 0, ids["unsent"], federation.AlertPatch{TLP: federation.TLPAmber})
+	m.arrives(t, 1, "unsent")
+	if a := m.titled(t, 1, "unsent")[0]; a.Description != "removed again" {
+		t.Errorf("the peer has the description %q, want the repeated edit", a.Description)
 	}
 }

@@ -16,9 +16,10 @@ import (
 func (a *shownAlert) isTakenBack() bool { return a.Retraction != nil || a.TLP == "red" }
 
 // mayAwaitEdit applies recovery.md: an alert that is red only because a restore has undone its edit keeps its copies in
-// cases.
+// cases. The model does not know which edits a restore has undone, so any restore of the origin counts.
 func (a *knownAlert) mayAwaitEdit(own *shownAlert) bool {
-	return own.Retraction == nil && a.label != "red" && a.isEditDoubtful && len(a.did("edit")) > 0
+	isEditedAndLabelled := len(a.did("edit")) > 0 && len(a.did("label")) > 0
+	return own.Retraction == nil && a.label != "red" && a.isEditDoubtful && isEditedAndLabelled
 }
 
 // countEntries returns the number of entries with the text of a fact.

@@ -22,6 +22,7 @@ func TestRestrictionOnEveryDatabase(t *testing.T) {
 		lostErasedAlertDoesNotReturnFromLog,
 		revocationSurvivesRestore,
 		alertThatAwaitsEditKeepsItsCopiesAndClosures,
+		repeatedEditKeepsCopiesAndWaitsForLabel,
 		repeatedLabelSurvivesSecondRestore,
 	)
 }
@@ -106,8 +107,10 @@ func lostErasedAlertDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "titles", dbtest.Titles(t, s), []string{"Erased alert"})
 }
 
-func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture) {
-	lost, s, ctx, own := storetest.Open(t), f.Migrated(t), t.Context(), dbtest.Own.ID
+// loseEdit gives a store an alert that awaits its edit, and a case with a copy of it. It returns the alert with the edit.
+func loseEdit(t *testing.T, s *store.Store) (clean federation.Alert, caseID string) {
+	t.Helper()
+	lost, ctx, own := storetest.Open(t), t.Context(), dbtest.Own.ID
 	a := put(t, lost, "secret", dbtest.After(-time.Hour), federation.New)
 	if _, _, err := s.RaiseAlert(ctx, a, nil); err != nil {
 		t.Fatal(err)
@@ -115,20 +118,31 @@ func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture
 	for i, patch := range []federation.AlertPatch{{TLP: federation.TLPRed}, {Title: new("clean"), TLP: federation.TLPAmber}} {
 		dbtest.Must(lost.UpdateAlert(ctx, own, a.ID, patch, dbtest.After(time.Duration(i-2)*time.Minute), nil))(t)
 	}
-	clean := dbtest.Must(lost.Alert(ctx, a.ID))(t)
-	caseID := dbtest.OpenCase(t, s, dbtest.OpenedAs("later", clean.Severity), dbtest.Invited("site-b"),
+	clean = dbtest.Must(lost.Alert(ctx, a.ID))(t)
+	caseID = dbtest.OpenCase(t, s, dbtest.OpenedAs("later", clean.Severity), dbtest.Invited("site-b"),
 		logdb.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(own, clean))(t)})
 	for _, r := range dbtest.Must(lost.Uncopied(ctx, 100))(t) {
 		dbtest.Must(s.ImportRestriction(ctx, own, r, dbtest.T0))(t)
 	}
 	dbtest.Equal(t, "label", dbtest.Must(s.Alert(ctx, a.ID))(t).TLP, federation.TLPRed)
+	return clean, caseID
+}
+
+// isCopyTakenBack takes back the copies of all withheld alerts, and reports whether a case has lost one.
+func isCopyTakenBack(t *testing.T, s *store.Store, caseID string) bool {
+	t.Helper()
+	dbtest.Must(s.TakeBackCopies(t.Context(), dbtest.Own.ID, 0, dbtest.T0))(t)
+	entries := dbtest.Must(logdb.EntriesAbout(t.Context(), dbtest.DB(s).Reader, federation.AboutCase(caseID)))(t)
+	return slices.ContainsFunc(entries, federation.Entry.IsErased)
+}
+
+func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture) {
+	s, ctx, own := f.Migrated(t), t.Context(), dbtest.Own.ID
+	a, caseID := loseEdit(t, s)
 	lower := federation.AlertPatch{Severity: federation.Low}
 	dbtest.Must(s.UpdateAlert(ctx, own, a.ID, lower, dbtest.After(time.Second), nil))(t)
 	dbtest.Equal(t, "alerts that await an edit", dbtest.Must(s.AlertsAwaitingEdit(ctx))(t), []string{a.ID})
-
-	dbtest.Must(s.TakeBackCopies(ctx, own, 0, dbtest.T0))(t)
-	entries := dbtest.Must(logdb.EntriesAbout(ctx, dbtest.DB(s).Reader, federation.AboutCase(caseID)))(t)
-	dbtest.Equal(t, "a copy is erased", slices.ContainsFunc(entries, federation.Entry.IsErased), false)
+	dbtest.Equal(t, "a copy is erased", isCopyTakenBack(t, s, caseID), false)
 
 	storeLog(t, s, []federation.Entry{{
 		ID: dbtest.NewID(t), Site: "site-b", Kind: federation.EntryNote, About: federation.AboutAlert(own, a.ID), Order: 1,
@@ -146,9 +160,31 @@ func alertThatAwaitsEditKeepsItsCopiesAndClosures(t *testing.T, f dbtest.Fixture
 		return titles
 	}
 	dbtest.Equal(t, "closures before the return", len(closed()), 0)
-	dbtest.Must(s.RecoverAlerts(ctx, own, returned(t, clean), dbtest.T0))(t)
+	dbtest.Must(s.RecoverAlerts(ctx, own, returned(t, a), dbtest.T0))(t)
 	dbtest.Equal(t, "alerts that still await an edit", len(dbtest.Must(s.AlertsAwaitingEdit(ctx))(t)), 0)
 	dbtest.Equal(t, "closures after the return", closed(), []string{"clean"})
+}
+
+func repeatedEditKeepsCopiesAndWaitsForLabel(t *testing.T, f dbtest.Fixture) {
+	s, ctx, own := f.Migrated(t), t.Context(), dbtest.Own.ID
+	a, caseID := loseEdit(t, s)
+	restoredAgain := storetest.Open(t)
+	if _, _, err := restoredAgain.RaiseAlert(ctx, dbtest.Must(s.Alert(ctx, a.ID))(t), nil); err != nil {
+		t.Fatal(err)
+	}
+	dbtest.Must(s.UpdateAlert(ctx, own, a.ID, federation.AlertPatch{Title: new("other")}, dbtest.After(time.Second), nil))(t)
+	for _, r := range dbtest.Must(s.Uncopied(ctx, 100))(t) {
+		dbtest.Must(restoredAgain.ImportRestriction(ctx, own, r, dbtest.After(time.Minute)))(t)
+	}
+	for name, s := range map[string]*store.Store{"first restore": s, "second restore": restoredAgain} {
+		dbtest.Must(s.RecoverAlerts(ctx, own, returned(t, a), dbtest.After(time.Minute)))(t)
+		dbtest.Equal(t, name+": label", dbtest.Must(s.Alert(ctx, a.ID))(t).TLP, federation.TLPRed)
+		dbtest.Equal(t, name+": alerts that wait", dbtest.Must(s.AlertsAwaitingEdit(ctx))(t), []string{a.ID})
+	}
+	dbtest.Equal(t, "a copy is erased", isCopyTakenBack(t, s, caseID), false)
+
+	eraseAlert(t, s, a.ID, dbtest.After(time.Hour))
+	dbtest.Equal(t, "alerts that wait after an erasure", len(dbtest.Must(s.AlertsAwaitingEdit(ctx))(t)), 0)
 }
 
 func repeatedLabelSurvivesSecondRestore(t *testing.T, f dbtest.Fixture) {

@@ -153,8 +153,10 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 		if hasNewText && (was.Withheld() || a.Withheld()) {
 			a.Tracking.EditedAt = at
 		}
-		if reliesOnLabel := hasNewText || p.TLP != "" || p.Retraction != ""; reliesOnLabel && a.AwaitsEdit() {
+		if isDecided := p.TLP != "" || p.Retraction != ""; isDecided && a.AwaitsEdit() {
 			a.stopAwaitingEdit(at)
+		} else if hasNewText && a.AwaitsEdit() {
+			a.awaitLabel(at)
 		}
 	}
 	if reflect.DeepEqual(a, was) {

@@ -123,8 +123,7 @@ func (a Alert) Recover(returned Alert, stripped ...IOCType) (Alert, bool) {
 	if returned.Version <= a.Version && !returned.hasNewerContentThan(a) {
 		return a, false
 	}
-	hasEdit := !returned.Withheld() && !returned.UpdatedAt.Before(a.Tracking.Recovery.EditedAt)
-	if a.AwaitsEdit() && hasEdit {
+	if a.AwaitsEdit() && returned.hasEditFrom(a.Tracking.Recovery.EditedAt) {
 		a.TLP, a.Tracking.EditedAt = a.Tracking.Recovery.LaterTLP, a.Tracking.Recovery.EditedAt
 		if a.Version >= returned.Version { // the peers may have this version without content
 			a.Version++
@@ -258,8 +257,8 @@ type WithheldRecovery struct {
 // last changes before the alert was taken back.
 func (a Alert) MayLackContent() bool { return a.Withheld() && a.Tracking.Recovery.ContentVersion > 0 }
 
-// AwaitsEdit reports whether the label of a local alert forbids sharing only until a peer returns a lost edit; see
-// [Alert.Restrict].
+// AwaitsEdit reports whether the label of a local alert forbids sharing only until a peer returns a lost edit, or a
+// person sets a label; see [Alert.Restrict].
 func (a Alert) AwaitsEdit() bool { return a.Tracking.Recovery.LaterTLP != "" }
 
 // stopAwaitingEdit makes the present label final. The peers learn about it after the recovery.
@@ -267,6 +266,13 @@ func (a *Alert) stopAwaitingEdit(at time.Time) {
 	a.Tracking.Recovery.LaterTLP, a.Tracking.Recovery.EditedAt = "", time.Time{}
 	a.ScheduleShare(at.Add(RecoveryDelay))
 }
+
+// awaitLabel moves the awaited edit to a time that no returned version has, because the restored label is not for a new
+// text. The present label does not become final either: nobody has chosen it, and it would erase the copies in cases.
+func (a *Alert) awaitLabel(at time.Time) { a.Tracking.Recovery.EditedAt = at.Add(RecoveryDelay) }
+
+// hasEditFrom reports whether a returned version has its content, including the edit from the given time.
+func (a Alert) hasEditFrom(at time.Time) bool { return !a.Withheld() && !a.UpdatedAt.Before(at) }
 
 // contentVersion returns the version whose content a local alert has.
 func (a Alert) contentVersion() int {
@@ -404,14 +410,18 @@ const RecoveryDelay = 100 * 365 * 24 * time.Hour
 // still return the newer one. If none does, they get the decisions after the recovery.
 //
 // A person may have removed a secret before allowing the sharing. So an alert that lacks this edit keeps a label that
-// forbids sharing, until a peer returns the edit.
+// forbids sharing, until a peer returns the edit. An alert with a later edit keeps it until a person sets a label.
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	a.Retraction = cmp.Or(r.Retraction, a.Retraction)
 	recovery := &a.Tracking.Recovery
 	allowsSharing := r.TLP.Shareable() && a.Retraction == nil && !a.TLP.OrDefault().Shareable()
-	if allowsSharing && a.Tracking.EditedAt.Before(r.EditedAt) {
+	switch {
+	case allowsSharing && a.Tracking.EditedAt.Before(r.EditedAt):
 		recovery.LaterTLP, recovery.EditedAt = r.TLP, r.EditedAt
-	} else {
+	case allowsSharing && a.Tracking.EditedAt.After(r.EditedAt):
+		recovery.LaterTLP = r.TLP
+		a.awaitLabel(now)
+	default:
 		a.TLP, recovery.LaterTLP, recovery.EditedAt = r.TLP, "", time.Time{}
 	}
 	if a.Retraction != nil && a.Retraction.At.After(a.UpdatedAt) { // retention counts from this change
@@ -437,7 +447,7 @@ func (a Alert) RestrictReturned(r AlertRestriction, now time.Time) Alert {
 	if a.TLP.OrDefault().Stricter(r.TLP) {
 		r.TLP = a.TLP.OrDefault()
 	}
-	if hasEdit := !a.Withheld() && !a.UpdatedAt.Before(r.EditedAt); hasEdit {
+	if a.hasEditFrom(r.EditedAt) {
 		a.Tracking.EditedAt = r.EditedAt
 	} else if !a.Withheld() && r.TLP.Shareable() { // the peer has missed the strict label under which it was edited
 		a.TLP = TLPRed

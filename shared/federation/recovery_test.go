@@ -260,13 +260,50 @@ func TestRatingKeepsRestoredLabelOfAlertThatAwaitsEdit(t *testing.T) {
 			t.Errorf("rating of a %s: the restriction after the return shares %q", author, again.Title)
 		}
 	}
-	for _, patch := range []federation.AlertPatch{
-		{TLP: federation.TLPRed}, {Retraction: "a test"}, {Title: new("other")}, {AssetType: new("other")},
-	} {
+	for _, patch := range []federation.AlertPatch{{TLP: federation.TLPRed}, {Retraction: "a test"}} {
 		got := mustApply(t, restored, patch)
 		if got.AwaitsEdit() || got.Restriction().TLP != federation.TLPRed || got.ShareAt == nil {
 			t.Errorf("after %+v: got %+v, want it red, with a next version that retracts it", patch, got)
 		}
+	}
+}
+
+func TestNewTextOfAlertThatAwaitsEditWaitsForLabel(t *testing.T) {
+	red := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
+		Alert("1", noon)
+	amber := mustApply(t, red, federation.AlertPatch{Title: new("removed"), TLP: federation.TLPAmber})
+	now := noon.Add(time.Hour)
+	for name, patch := range map[string]federation.AlertPatch{
+		"title": {Title: new("other")}, "asset type": {AssetType: new("other")}, "assets": {AffectedAssets: &[]string{"other"}},
+	} {
+		edited := mustApply(t, red.Restrict(amber.Restriction(), now), patch)
+		returnedTo, _ := edited.Recover(recovered(t, returned(t, amber)).Alert)
+		for state, got := range map[string]federation.Alert{
+			"edit": edited, "return": returnedTo, "second restore": edited.Restrict(edited.Restriction(), now),
+		} {
+			if !got.Withheld() || !got.AwaitsEdit() || got.Restriction().TLP != federation.TLPAmber {
+				t.Errorf("%s, after the %s: got %+v, want it withheld, with the restored label", name, state, got)
+			}
+			labelled := mustApply(t, got, federation.AlertPatch{TLP: federation.TLPAmber})
+			if labelled.Withheld() || labelled.AwaitsEdit() || got.Restrict(labelled.Restriction(), now).Withheld() {
+				t.Errorf("%s, after the %s and a label: got %+v, want it shared", name, state, labelled)
+			}
+		}
+	}
+}
+
+func TestRestoredLabelSharesNoTextThatIsNewerThanIt(t *testing.T) {
+	red := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", TLP: federation.TLPRed}.
+		Alert("1", noon)
+	amber := mustApply(t, red, federation.AlertPatch{Title: new("removed"), TLP: federation.TLPAmber})
+	now := noon.Add(time.Hour)
+	edited, err := red.Apply(federation.AlertPatch{Description: new("another secret")}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, _ := edited.Restrict(amber.Restriction(), now).Recover(recovered(t, returned(t, amber)).Alert)
+	if !got.Withheld() || !got.AwaitsEdit() {
+		t.Errorf("got %+v, want it withheld until a person sets a label", got)
 	}
 }
 

@@ -84,7 +84,8 @@ func lostEdits(ctx context.Context, p *probe, last recoverydb.Recovery) (finding
 	for _, id := range ids {
 		findings = append(findings, Finding{
 			"the alert " + id + " is not shared, because a restore has undone the edit that allowed its sharing",
-			"Repeat the edit together with --tlp in one auroramesh alerts edit. To keep the alert here, set its present label.",
+			"Repeat the edit, and then set the label with auroramesh alerts edit --tlp. A label that forbids sharing also erases " +
+				"the copies of the alert in shared cases.",
 		})
 	}
 	return findings

@@ -230,7 +230,8 @@ func (u *update) restrict(ctx context.Context, before, after federation.Alert) e
 	if after.Origin != nil {
 		return nil
 	}
-	if r := after.Restriction(); !r.DecidesLike(before.Restriction()) || before.AwaitsEdit() != after.AwaitsEdit() {
+	hasWaitChanged := !before.Tracking.Recovery.EditedAt.Equal(after.Tracking.Recovery.EditedAt)
+	if r := after.Restriction(); !r.DecidesLike(before.Restriction()) || hasWaitChanged {
 		if err := restrictiondb.Record(ctx, u.tx, restrictiondb.KeyAlert+after.ID, r, u.At); err != nil {
 			return err
 		}
