@@ -285,7 +285,7 @@ func TestRestoreSharesNoSecretThatWasRemovedBeforeLabelChanged(t *testing.T) {
 	if a := m.titled(t, 0, "unsent")[0]; a.TLP != federation.TLPRed || a.Severity != federation.Info {
 		t.Errorf("the alert without its edit is %+v, want it red, with the restored severity", a)
 	}
-	if want := "their edit is lost: " + ids["unsent"] + "."; !strings.Contains(m.Sites[0].Log(), want) {
+	if want := "until you set their label: " + ids["unsent"] + "."; !strings.Contains(m.Sites[0].Log(), want) {
 		t.Errorf("the report of the recovery lacks %q", want)
 	}
 	m.change(t, 0, ids["unsent"], federation.AlertPatch{Description: new("removed again"), Severity: federation.High})

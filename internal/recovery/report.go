@@ -17,8 +17,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/metric"
 )
 
-// firstContactTime is the time in which a peer that joined after the backup sends a heartbeat, by default. A recovery
-// that ends before it would not wait for this peer, and old content could replace the newer one there.
+// firstContactTime is how long a site waits for a heartbeat if its backup lists no peer. It is longer than the default
+// interval of heartbeats. Without it, old content could replace the newer one at a peer that joined after the backup.
 const firstContactTime = 20 * time.Second
 
 // finish ends the open recovery and reports it, when all peers have returned their alerts or the time for that is over.
@@ -58,7 +58,7 @@ func (s Site) finish(ctx context.Context) error {
 	if err == nil && !last.IsOpen() {
 		report := Report(last)
 		if len(withoutEdit) > 0 {
-			report = append(report, "Alerts that are not shared, because their edit is lost: "+list(withoutEdit)+".")
+			report = append(report, "Alerts that are not shared until you set their label: "+list(withoutEdit)+".")
 		}
 		s.log.WarnContext(ctx, "recovery finished", "report", strings.Join(report, " "))
 	}

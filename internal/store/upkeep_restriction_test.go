@@ -107,7 +107,7 @@ func lostErasedAlertDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "titles", dbtest.Titles(t, s), []string{"Erased alert"})
 }
 
-// loseEdit gives a store an alert that awaits its edit, and a case with a copy of it. It returns the alert with the edit.
+// loseEdit gives a store an alert that awaits its edit, and a case with a copy of it. It returns the edited alert.
 func loseEdit(t *testing.T, s *store.Store) (clean federation.Alert, caseID string) {
 	t.Helper()
 	lost, ctx, own := storetest.Open(t), t.Context(), dbtest.Own.ID

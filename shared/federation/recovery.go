@@ -267,8 +267,8 @@ func (a *Alert) stopAwaitingEdit(at time.Time) {
 	a.ScheduleShare(at.Add(RecoveryDelay))
 }
 
-// awaitLabel moves the awaited edit to a time that no returned version has, because the restored label is not for a new
-// text. The present label does not become final either: nobody has chosen it, and it would erase the copies in cases.
+// awaitLabel moves the awaited edit to a time that no returned version has, because the restored label was set for an
+// older text. The present label does not become final: nobody has chosen it, and it would erase the copies in cases.
 func (a *Alert) awaitLabel(at time.Time) { a.Tracking.Recovery.EditedAt = at.Add(RecoveryDelay) }
 
 // hasEditFrom reports whether a returned version has its content, including the edit from the given time.

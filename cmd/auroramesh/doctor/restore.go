@@ -72,7 +72,7 @@ func lostAlerts(ctx context.Context, p *probe) []Finding {
 	return findings
 }
 
-// lostEdits looks for alerts that keep the label of the backup, because no peer has returned their edit.
+// lostEdits looks for alerts that keep the label of the backup, because they lack the text that was shared.
 func lostEdits(ctx context.Context, p *probe, last recoverydb.Recovery) (findings []Finding) {
 	if last.FinishedAt.IsZero() {
 		return nil
@@ -83,9 +83,9 @@ func lostEdits(ctx context.Context, p *probe, last recoverydb.Recovery) (finding
 	}
 	for _, id := range ids {
 		findings = append(findings, Finding{
-			"the alert " + id + " is not shared, because a restore has undone the edit that allowed its sharing",
-			"Repeat the edit, and then set the label with auroramesh alerts edit --tlp. A label that forbids sharing also erases " +
-				"the copies of the alert in shared cases.",
+			"the alert " + id + " is not shared, because its restored label was set for another text",
+			"Remove any secret from the alert, and then set its label with auroramesh alerts edit --tlp. " +
+				"A label that forbids sharing erases its copies in shared cases.",
 		})
 	}
 	return findings
