@@ -63,7 +63,7 @@ func TestSearchShowsSitesForEachValueOfList(t *testing.T) {
 	checkLook(t, p, "search-list-phone")
 	p.Click("#list .site + a")
 	p.Await("the number leads to the alerts of its site", titles+` === 'There'`)
-	browsertest.Eval[bool](p, `history.back() ?? true`)
+	p.Back()
 	p.Await("the result is still there", hasText("#verdict", "3 of 5")+` && document.querySelector('.ask textarea').value.endsWith('vault-01')`)
 	log, err := s.b.Audit(t.Context(), ask.AuditFilter{})
 	searches := slices.DeleteFunc(log.Items, func(r access.Record) bool { return r.Kind != access.KindPeer })

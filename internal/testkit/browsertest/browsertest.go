@@ -25,6 +25,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
@@ -228,6 +229,15 @@ func (p *Page) Await(what, expression string) {
 			p.t.Fatalf("timeout while waiting until %s (%v); the page shows:\n%s", what, err, p.Text())
 		}
 	}
+}
+
+// Back goes to the previous page, and does not wait for it. Do not call history.back() in [Eval]: the browser can
+// replace the page from its cache before the script has answered.
+func (p *Page) Back() {
+	p.t.Helper()
+	history := call(p, page.GetNavigationHistory, cdp.Empty{})
+	previous := history.Entries[history.CurrentIndex-1]
+	call(p, page.NavigateToHistoryEntry, page.NavigateToHistoryEntryParams{EntryID: previous.ID})
 }
 
 // Text returns the visible text of the page.
